@@ -18,7 +18,9 @@ fn main() -> Result<(), Box<dyn Error>> {
         "traces.rs",
         texts(&Path::new(GALLERY).join("rules"), ".trace")?,
     )?;
-    embed("core.rs", modules(Path::new(CORE))?)
+    let with_path = |(name, text)| (format!("impl/core/src/{name}.rs"), text);
+    let files = modules(Path::new(CORE))?.into_iter().map(with_path);
+    embed("core.rs", files.collect())
 }
 
 /// Reads each file in `dir` whose name has this `ending`. The names lose it, and all lines end alike.

@@ -26,9 +26,12 @@ use crate::request::{Request, Task};
 
 /// Runs the command from the command line, and returns the exit code.
 pub(crate) fn dispatch(cli: &Cli, cancellation: Cancellation) -> Result<u8, Failure> {
-    if cli.command.is_some() && (cli.no_damage_search || cli.threads.count.is_some()) {
+    let has_allowances = !cli.allow.allowances.is_empty();
+    if cli.command.is_some()
+        && (cli.no_damage_search || has_allowances || cli.threads.count.is_some())
+    {
         return Err(Failure::usage(
-            "before a command, --no-damage-search and --threads have no effect: write them after it",
+            "before a command, --allow, --no-damage-search and --threads have no effect: write them after it",
         ));
     }
     let context = &Context {

@@ -8,8 +8,10 @@
 //! | `run.rs`, `weaken.rs`, `random.rs` | the jobs of `check` and `check run`, of `check weaken`, and the guided searches |
 //! | `worlds.rs`, `bounds.rs`, `start.rs` | the worlds: from a name, with the given bounds, or after a saved trace |
 //! | `method.rs` | engine, threads, reductions and limits |
+//! | `allowances.rs` | what follows from `--allow`, and the request that allows what was broken |
 //! | `hints.rs` | the requests that are suggested after a result |
 
+mod allowances;
 mod bounds;
 mod hints;
 mod jobs;

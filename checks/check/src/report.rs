@@ -1,5 +1,6 @@
 //! The last stage: results as text, as a page and as JSON. These functions only read values.
 
+pub(crate) mod allowances;
 pub(crate) mod answer;
 pub(crate) mod changed_core;
 mod coverage;

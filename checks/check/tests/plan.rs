@@ -236,7 +236,7 @@ fn only_unchanged_suites_get_the_jobs_that_belong_to_no_world() {
 #[test]
 fn the_search_for_the_damage_begins_in_the_world_of_the_given_bounds() {
     let first = plan("check run --max-crashes 1 --for 1m --seed 5");
-    let [Job::Guided(job)] = &first.damage().unwrap().jobs[..] else {
+    let [Job::Guided(job)] = &first.damage(false).unwrap().jobs[..] else {
         panic!("one guided search");
     };
     let world = &first.worlds().next().unwrap().world;
@@ -247,7 +247,7 @@ fn the_search_for_the_damage_begins_in_the_world_of_the_given_bounds() {
         (DEFAULT_BUDGET, 5)
     );
 
-    assert!(plan("check --no-damage-search").damage().is_none());
+    assert!(plan("check --no-damage-search").damage(false).is_none());
 }
 
 #[test]

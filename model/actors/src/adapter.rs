@@ -25,6 +25,7 @@ use raftlab_engine::{catch_panic, located_panic_message};
 pub(crate) use self::actor::FAULT;
 pub use self::actor::{actor_id, server_id};
 use self::host::Reaction;
+use crate::allowed::Allowed;
 use crate::bounds::Bounds;
 use crate::event::{Event, Tick};
 use crate::host_bug::HostBug;
@@ -47,6 +48,7 @@ pub struct ServerActor {
     weakening: Option<Weakening>,
     /// Properties that are checked when a step is taken.
     step_properties: Vec<&'static Property>,
+    allowed: Allowed,
     /// True if one of these reads the steps of the core, which must then be copied.
     checks_core_steps: bool,
     /// Kinds of message that this server has got, in any execution.
@@ -84,6 +86,7 @@ impl ServerActor {
             bounds: bounds.clone(),
             initial_voters: bounds.voters(),
             weakening,
+            allowed: setup.allowed.clone(),
             step_properties: setup
                 .judged()
                 .filter(|property| property.is_of_a_step())
@@ -229,8 +232,13 @@ impl ServerActor {
         let restarted = matches!(event, Event::Fault(fault) if fault.is_restart());
         let on_disk = (restarted && !before.is_synced()).then(|| self.recovered_from_disk(before));
         let baseline = on_disk.as_ref().unwrap_or(before);
-        let step_violation =
-            property::broken_step(&self.step_properties, baseline, &server, restarted);
+        let step_violation = property::broken_step(
+            &self.step_properties,
+            &self.allowed,
+            baseline,
+            &server,
+            restarted,
+        );
         server.violation = step_violation.or(interface_violation);
         (server, output)
     }

@@ -20,7 +20,7 @@ use crate::meters::Kind;
 /// together, and the features of the servers.
 ///
 /// The text form is one line, such as `3 servers · terms <= 2 · crashes <= 1`. Except for servers and terms, it leaves
-/// out what equals [`Bounds::default`].
+/// out what equals [`Bounds::default`]. A comma can stand for the dot.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[expect(
     clippy::struct_excessive_bools,
@@ -601,8 +601,15 @@ impl Bounds {
     ///
     /// Returns the first part of the text that is invalid.
     pub fn changed_by(mut self, text: &str) -> Result<Bounds, ParseBoundsError> {
-        for part in text.split(" · ") {
-            self.read(part)
+        // The settings of a lease have a comma of their own, within parentheses.
+        let mut is_enclosed = false;
+        let separates = |letter| {
+            is_enclosed = letter == '(' || (is_enclosed && letter != ')');
+            letter == '·' || (letter == ',' && !is_enclosed)
+        };
+        for part in text.replace("<=", " <= ").split(separates) {
+            let part = part.split_whitespace().collect::<Vec<_>>().join(" ");
+            self.read(&part)
                 .ok_or_else(|| ParseBoundsError(format!("unknown bound `{part}`")))?;
         }
         Ok(self)

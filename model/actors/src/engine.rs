@@ -8,6 +8,7 @@ use stateright::Expectation;
 use stateright::actor::{ActorModel, Envelope, Id};
 
 use crate::adapter::{ServerActor, server_id};
+use crate::allowed::Allowed;
 use crate::budgets;
 use crate::condition::LastStep;
 use crate::event::Tick;
@@ -29,6 +30,7 @@ impl System for RaftModel {
 
     fn properties(&self) -> Vec<EngineProperty<RaftModel>> {
         let servers = self.inner.actors.len();
+        let allowed = &self.setup.allowed;
         let judged: Vec<_> = self.setup.judged().collect();
 
         // Bounds with several features can need more properties than the engine supports. In that case, all that read
@@ -40,13 +42,18 @@ impl System for RaftModel {
                 let mut merged = judged.clone();
                 merged.retain(|property| Scope::of(property, servers) == scope);
                 if !merged.is_empty() {
-                    properties.push(engine_property(name, scope, merged));
+                    properties.push(engine_property(name, scope, merged, allowed.clone()));
                 }
             }
         } else {
             for property in judged {
                 let scope = Scope::of(property, servers);
-                properties.push(engine_property(property.name, scope, vec![property]));
+                properties.push(engine_property(
+                    property.name,
+                    scope,
+                    vec![property],
+                    allowed.clone(),
+                ));
             }
         }
 
@@ -198,7 +205,7 @@ impl Scope {
     }
 }
 
-/// Combines `properties` into one property of the engine, which holds if all of them hold.
+/// Combines `properties` into one property of the engine, which holds if all of them hold, or are `allowed` not to.
 ///
 /// All of them must have this `scope`, which says what they read: one server, a pair, all servers, or all servers and
 /// the last step. The engine evaluates a property only once for each combination of the states that it reads.
@@ -206,25 +213,30 @@ fn engine_property(
     name: &'static str,
     scope: Scope,
     properties: Vec<&'static Property>,
+    allowed: Allowed,
 ) -> EngineProperty<RaftModel> {
-    let all_hold = |properties: &[&Property], servers: &[&Server]| {
+    let all_hold = |properties: &[&Property], servers: &[&Server], allowed: &Allowed| {
         properties
             .iter()
-            .all(|property| property.holds(servers).is_ok())
+            .all(|property| property.passes(servers, allowed))
     };
     let reads = match scope {
         Scope::One => Reads::One(Box::new(move |_, server: &Server| {
-            all_hold(&properties, &[server])
+            all_hold(&properties, &[server], &allowed)
         })),
         // The engine asks for both orders of a pair, so checking one order here is enough.
         Scope::Pair => Reads::Pair(Box::new(
             move |(_, first): (Id, &Server), (_, second): (Id, &Server)| {
-                let mut checks = properties.iter().map(|property| property.check);
-                !checks.any(|check| check.is_violated_by_pair(first.observed(), second.observed()))
+                properties.iter().all(|property| {
+                    !property
+                        .check
+                        .is_violated_by_pair(first.observed(), second.observed())
+                        || allowed.excuses(property.name)
+                })
             },
         )),
         Scope::All => Reads::All(Box::new(move |servers: &[&Server]| {
-            all_hold(&properties, servers)
+            all_hold(&properties, servers, &allowed)
         })),
         // Only `Check::Never` properties have this scope. Each names a condition that must never be met.
         Scope::Transition => Reads::Transition(Box::new(

@@ -8,7 +8,7 @@
 //! use raftlab_actors::{Bounds, RaftModel, Setup};
 //! use stateright::{Checker, Model};
 //!
-//! let bounds: Bounds = "3 servers · terms <= 1".parse()?;
+//! let bounds: Bounds = "3 servers, terms <= 1".parse()?;
 //! let checker = RaftModel::new(Setup::new(bounds)).checker().spawn_bfs().join();
 //! // 158 states, and no property is violated in any of them.
 //! assert_eq!((checker.unique_state_count(), checker.discoveries().len()), (158, 0));
@@ -33,6 +33,7 @@
 //! | `property.rs` | the list of all properties |
 //! | `spec.rs`, `spec/` | what the checker knows about each feature: invariants, allowed and required steps, witnesses, random inputs |
 //! | `property/` | liveness, the proof obligations, and inputs that a server must ignore |
+//! | `allowed.rs` | the deviations that a user has meant |
 //! | `condition.rs` | conditions that are chosen at run time, such as a user's question |
 //! | `witness.rs` | the list of all situations that a search must reach, or its result means nothing |
 //! | `features.rs` | the table of features: how a world allows or gets each, and how a search sees that it is used |
@@ -57,6 +58,7 @@
 //!   count ticks.
 
 mod adapter;
+mod allowed;
 mod bounds;
 mod budgets;
 mod condition;
@@ -82,6 +84,7 @@ mod weakening;
 pub mod witness;
 
 pub use adapter::{ServerActor, StepOutput, actor_id, server_id};
+pub use allowed::Allowed;
 pub use bounds::{Bounds, BoundsPart, Disk, FEATURES, NetworkKind, ParseBoundsError};
 pub use budgets::UnreachedBound;
 pub use condition::{Advance, Closeness, Condition, LastStep, Moment, Progress};
@@ -95,7 +98,7 @@ pub use property::{
     CLAIMS, COMPACTION, Check, CheckResult, Class, CoreStep, DERIVED_STATE, LEADER_STAYS, LIVENESS,
     Length, LongLogs, MEMBERSHIP, NO_PANIC, PROOF_OBLIGATIONS, PROPERTIES, Phase, Property, SERVES,
     SERVES_DESPITE_FAULTS, SESSIONS, Schedule, Stopwatch, Timeouts, Tolerates, core_at_crash,
-    draw_faults, restart_meets_obligations, stuck, timer_name,
+    draw_faults, restart_meets_obligations, slug, stuck, timer_name,
 };
 pub use raftlab_engine::{catch_panic, located_panic_message, panic_message};
 pub use raftlab_proof::{ConfigScan, ProofObligation};

@@ -19,6 +19,7 @@ pub use self::liveness::{
     Schedule, Stopwatch, Timeouts, draw_faults, stuck,
 };
 pub use self::obligations::{core_at_crash, restart_meets_obligations};
+use crate::allowed::Allowed;
 use crate::condition::{Condition, LastStep};
 use crate::main_properties::{
     CURRENT_TERM_COMMIT_RULE, ELECTION_SAFETY, LEADER_COMPLETENESS, SINGLE_STEP_MEMBERSHIP,
@@ -268,7 +269,7 @@ pub const PROPERTIES: &[Property] = &[
         class: Class::Guarantee,
         section: "§8, D 6.3, 6.4",
         statement: "a read reflects every command that was acknowledged, or shown by another read, before the read started",
-        witness: Some(witness::READ_AT_REPLACED_LEADER),
+        witness: Some(witness::READ_AFTER_WRITE),
         tolerates: Tolerates::ALL,
         check: Check::One(reads::linearizable_reads),
     },
@@ -499,7 +500,7 @@ impl Property {
 
     /// Returns the name as one word of a command line, such as `leader-completeness`.
     pub fn slug(&self) -> String {
-        self.name.to_lowercase().replace(' ', "-")
+        slug(self.name)
     }
 
     /// Returns the property with this name, or `None` if there is none.
@@ -569,6 +570,14 @@ impl Property {
         }
     }
 
+    /// Returns whether the property holds in one state, or is `allowed` not to.
+    pub fn passes(&self, servers: &[&Server], allowed: &Allowed) -> bool {
+        // A schedule that fails takes long, and once is enough to know that its allowance is needed.
+        let is_settled =
+            self.is_liveness() && allowed.has(self.name) && allowed.was_broken(self.name);
+        is_settled || self.holds(servers).is_ok() || allowed.excuses(self.name)
+    }
+
     /// Checks the property in a state, and in the `step` that has led there.
     ///
     /// # Errors
@@ -620,6 +629,13 @@ impl Property {
     }
 }
 
+/// Returns a name as one word of a command line.
+pub fn slug(name: &str) -> String {
+    let words = name.split(|letter: char| !letter.is_alphanumeric());
+    let words: Vec<_> = words.filter(|word| !word.is_empty()).collect();
+    words.join("-").to_lowercase()
+}
+
 /// Returns the pairs that [`Check::Pair`] reads.
 fn pairs<'a>(servers: &'a [&'a Server]) -> impl Iterator<Item = (Observed<'a>, Observed<'a>)> {
     servers.iter().flat_map(|server| {
@@ -630,15 +646,18 @@ fn pairs<'a>(servers: &'a [&'a Server]) -> impl Iterator<Item = (Observed<'a>, O
     })
 }
 
-/// Returns the first of the `properties` that this step violates.
+/// Returns the first of the `properties` that this step violates, and is not `allowed` to.
 pub(crate) fn broken_step(
     properties: &[&'static Property],
+    allowed: &Allowed,
     before: &Server,
     after: &Server,
     restarted: bool,
 ) -> Option<StepViolation> {
     for property in properties {
-        if let Err(why) = property.holds_of_step(before.observed(), after.observed(), restarted) {
+        if let Err(why) = property.holds_of_step(before.observed(), after.observed(), restarted)
+            && !allowed.excuses(property.name)
+        {
             return Some(StepViolation {
                 obligation: None,
                 property: property.name,
@@ -649,11 +668,13 @@ pub(crate) fn broken_step(
     None
 }
 
-/// Returns the first of the `properties` that is about the contract between core and host, and that this step violates.
+/// Returns the first of the `properties` that is about the contract between core and host, and that this step violates,
+/// and is not `allowed` to.
 ///
 /// While a property is checked, `checking` has its name. So the caller can tell its panic from one of the core.
 pub(crate) fn broken_interface(
     properties: &[&'static Property],
+    allowed: &Allowed,
     step: &CoreStep,
     checking: &mut Option<&'static str>,
 ) -> Option<StepViolation> {
@@ -666,9 +687,22 @@ pub(crate) fn broken_interface(
         let result = check(step);
         *checking = None;
 
-        if let Err(why) = result {
+        let Err(why) = result else {
+            continue;
+        };
+        let is_of_obligations = property.name == PROOF_OBLIGATIONS;
+        if !is_of_obligations && allowed.excuses(property.name) {
+            continue;
+        }
+        let (obligation, of_obligation) = obligations::unexcused(step, allowed).unzip();
+        let why = if is_of_obligations {
+            of_obligation
+        } else {
+            Some(why)
+        };
+        if let Some(why) = why {
             return Some(StepViolation {
-                obligation: obligations::broken_obligation(step),
+                obligation,
                 property: property.name,
                 why,
             });

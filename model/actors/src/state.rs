@@ -20,6 +20,7 @@ use stateright::actor::{
 use stateright::{Expectation, Model, Property as Expected};
 
 use crate::adapter::{FAULT, ServerActor, StepOutput, actor_id, server_id};
+use crate::allowed::Allowed;
 use crate::bounds::{Bounds, Disk, NetworkKind};
 use crate::budgets::{self, UnreachedBound};
 use crate::dead::Kept;
@@ -48,8 +49,10 @@ pub struct Setup {
     pub weakening: Option<Weakening>,
     /// The only properties to check. If this is empty, all safety properties that apply to the bounds are checked.
     pub focus: Vec<&'static Property>,
-    /// Properties of [`LIVENESS`](crate::LIVENESS) to check in addition, unless there is a focus.
-    pub liveness: Vec<&'static Property>,
+    /// Properties to check in addition, unless there is a focus: those of [`LIVENESS`](crate::LIVENESS), or your own.
+    pub added: Vec<&'static Property>,
+    /// What may be broken or missed without ending the search.
+    pub allowed: Allowed,
     /// Situations that the search must reach to be meaningful, such as a truncated entry.
     pub witnesses: Vec<&'static Witness>,
     /// Further situations to look for. The search need not reach them.
@@ -65,7 +68,8 @@ pub struct Setup {
     /// Whether to end the search at the first violation and report only that one.
     ///
     /// stateright keeps the last violation it finds. With this flag it reports the first, and the state count says
-    /// how many states it took to find it. Must be off in stateright's Explorer, which asks about single states.
+    /// how many states it took to find it. But the model then takes no step until its [`Counters`] are resumed, not
+    /// even to rebuild the path of a discovery.
     pub first_only: bool,
     /// True to list only actions that change the state, for stateright's random walks, which pick actions blindly.
     pub only_changes: bool,
@@ -118,10 +122,11 @@ impl Setup {
             kept: Kept::default(),
             weakening: None,
             focus: Vec::new(),
-            liveness: Vec::new(),
+            added: Vec::new(),
+            allowed: Allowed::default(),
             witnesses: Vec::new(),
             situations: Vec::new(),
-            first_only: true,
+            first_only: false,
             only_changes: false,
             idle_steps: false,
             start: Arc::default(),
@@ -137,6 +142,13 @@ impl Setup {
             focus: vec![focus],
             ..self
         }
+    }
+
+    /// Checks this `property`, too. It is never freed.
+    #[must_use]
+    pub fn checking(mut self, property: Property) -> Setup {
+        self.added.push(Box::leak(Box::new(property)));
+        self
     }
 
     /// Makes the search also look for its highest term, for the witnesses of its properties, for the evidence of its
@@ -224,7 +236,7 @@ impl Setup {
             .iter()
             .copied()
             .chain(PROPERTIES.iter().filter(move |_| checks_all))
-            .chain(self.liveness.iter().copied().filter(move |_| checks_all))
+            .chain(self.added.iter().copied().filter(move |_| checks_all))
             .chain(MEMBERSHIP.iter().filter(move |_| has_changes))
             .chain(COMPACTION.iter().filter(move |_| has_compactions))
             .chain(SESSIONS.iter().filter(move |_| has_resends))
@@ -515,7 +527,7 @@ impl RaftModel {
 
     /// Checks the judged property with this index. Returns false if stateright should report `state` as a violation.
     fn check<const INDEX: usize>(&self, state: &State) -> bool {
-        if self.judged[INDEX].holds(&state.servers()).is_ok() {
+        if self.judged[INDEX].passes(&state.servers(), &self.setup.allowed) {
             // stateright's simulation starts new random walks until it discovers something. To stop it, report a
             // discovery. The counters still show that no property was violated.
             let is_random_walk = self.setup.only_changes && self.setup.first_only;

@@ -7,8 +7,8 @@ use std::ops::BitOrAssign;
 
 use foldhash::quality::FixedState;
 use raftlab_actors::{
-    Advance, Check, Class, Closeness, Condition, Event, FeatureSet, Property, Server, ServerActor,
-    Setup, StepOutput, Witness,
+    Advance, Allowed, Check, Class, Closeness, Condition, Event, FeatureSet, PROOF_OBLIGATIONS,
+    Property, Server, ServerActor, Setup, StepOutput, Witness,
 };
 use raftlab_proof::OBLIGATIONS;
 
@@ -69,6 +69,7 @@ pub(crate) struct Judge {
     pub strict_actors: Vec<ServerActor>,
     /// Work of checking one step against these invariants.
     invariants_work: Work,
+    allowed: Allowed,
     of_one: Vec<Watched>,
     of_pair: Vec<Watched>,
     of_all: Vec<Watched>,
@@ -88,7 +89,10 @@ pub(crate) struct Judge {
 impl Judge {
     /// Returns the judge that checks the properties of `setup`, and looks for no mistakes.
     pub fn new(setup: &Setup) -> Judge {
-        let mut judge = Judge::default();
+        let mut judge = Judge {
+            allowed: setup.allowed.clone(),
+            ..Judge::default()
+        };
         for property in setup.judged() {
             judge.watch(property, true);
         }
@@ -122,6 +126,7 @@ impl Judge {
 
         let strict = Setup {
             focus: setup.judged().chain(invariants).collect(),
+            allowed: setup.allowed.only([]),
             ..setup.clone()
         };
         judge.invariants_work = PROPERTY_WORK
@@ -231,7 +236,7 @@ impl Judge {
             let finding = self.findings.entry(hash((scope, ids))).or_insert_with(|| {
                 let of_each_server: Work = properties.iter().map(Watched::work).sum();
                 self.work += of_each_server * ids.len() as Work;
-                Finding::of(properties, &servers(ids, locals))
+                Finding::of(properties, &servers(ids, locals), &self.allowed)
             });
             all.violated = all.violated.or(finding.violated);
             all.mistakes |= finding.mistakes;
@@ -304,16 +309,17 @@ impl Watched {
 }
 
 impl Finding {
-    fn of(properties: &[Watched], servers: &[&Server]) -> Finding {
+    fn of(properties: &[Watched], servers: &[&Server], allowed: &Allowed) -> Finding {
         let mut finding = Finding::default();
         for Watched { property, is_goal } in properties {
             if property.holds(servers).is_ok() {
                 continue;
             }
-            if *is_goal {
-                finding.violated = finding.violated.or(Some(property));
-            } else {
+            let is_allowed = allowed.excuses(property.name);
+            if !is_goal {
                 finding.mistakes |= Mistakes::of(property.name, None);
+            } else if !is_allowed {
+                finding.violated = finding.violated.or(Some(property));
             }
         }
         finding
@@ -338,6 +344,19 @@ impl Mistakes {
 
     fn has(self, invariant: &Property) -> bool {
         self.invariants & Mistakes::of(invariant.name, None).invariants != 0
+    }
+
+    /// Returns whether one of the mistakes is not `allowed`.
+    pub fn go_beyond(self, allowed: &Allowed) -> bool {
+        let invariants = Property::all().filter(|invariant| self.has(invariant));
+        let obligations = OBLIGATIONS.iter().map(|obligation| obligation.name);
+        let is_broken =
+            |name: &&str| self.obligations & Mistakes::of("", Some(name)).obligations != 0;
+        invariants
+            .map(|invariant| invariant.name)
+            .filter(|name| *name != PROOF_OBLIGATIONS)
+            .chain(obligations.filter(is_broken))
+            .any(|name| !allowed.has(name))
     }
 
     fn count(self) -> u32 {

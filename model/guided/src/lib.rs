@@ -54,7 +54,9 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, mpsc};
 use std::time::{Duration, Instant};
 
-use raftlab_actors::{Bounds, FeaturePairs, MessageKinds, Property, Setup, Weakening, Witness};
+use raftlab_actors::{
+    Allowed, Bounds, FeaturePairs, MessageKinds, Property, Setup, Weakening, Witness,
+};
 use raftlab_common::Failure;
 use raftlab_engine::Limit;
 use raftlab_traces::execution::{Execution, Violation};
@@ -89,6 +91,8 @@ pub struct Guided {
     pub focus: Vec<&'static Property>,
     /// The way in which progress is checked.
     pub probing: Probing,
+    /// What may be broken without being a result. It is still a clue, so the search for the guarantees takes the same steps.
+    pub allowed: Allowed,
     /// Disabled rule.
     pub weakening: Option<Weakening>,
     /// Situations of which the result says whether they were reached.
@@ -210,6 +214,7 @@ impl Guided {
         Guided {
             focus,
             probing: Probing::default(),
+            allowed: Allowed::default(),
             weakening: None,
             situations: Vec::new(),
             given: Arc::new(AnyWorld),
@@ -291,8 +296,11 @@ impl Guided {
             };
             number += 1;
 
-            stuck = stuck.or(visited.stuck.take());
-            planner.covered.is_stuck = stuck.is_some();
+            if let Some(found) = visited.stuck.take() {
+                let claim = found.violation.property;
+                planner.note_stuck(claim);
+                stuck = stuck.or(Some(found).filter(|_| !self.allowed.has(claim.name)));
+            }
             let found = visited.found.take();
             let found = found.or_else(|| stuck.take_if(|_| self.ends_when_stuck()));
             planner.learn(visited);
@@ -311,7 +319,7 @@ impl Guided {
             return Ok((stuck, planner.covered));
         }
         let mistake = planner
-            .simplest_lead()
+            .simplest_lead(|lead| lead.clue.mistakes.go_beyond(&self.allowed))
             .filter(|_| matches!(self.aim, Aim::ViolationOrMistake))
             .map(|lead| lead.violation(self));
         Ok((mistake.transpose()?, planner.covered))
@@ -352,6 +360,7 @@ impl Guided {
         let mut setup = Setup {
             weakening: self.weakening,
             focus: self.focus.clone(),
+            allowed: self.allowed.clone(),
             unreduced: true,
             ..Setup::new(bounds)
         };

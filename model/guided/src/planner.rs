@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use raftlab_actors::{Bounds, FeatureSet, Weakening};
+use raftlab_actors::{Bounds, FeatureSet, Property, Weakening};
 use raftlab_common::Failure;
 use raftlab_common::random::Rng;
 
@@ -51,6 +51,8 @@ const DRAWS_MAX: usize = 100_000;
 pub(crate) struct Planner<'a> {
     guided: &'a Guided,
     pub covered: Covered,
+    /// The way in which progress is checked from now on.
+    probing: Probing,
     /// The simplest lead for each clue and each number of servers.
     leads: Vec<Lead>,
     /// Position in `leads` by the key of the lead.
@@ -75,6 +77,7 @@ impl<'a> Planner<'a> {
                 unreached: guided.situations.clone(),
                 ..Covered::default()
             },
+            probing: guided.probing.clone(),
             leads: Vec::new(),
             lead_of_clue: BTreeMap::new(),
             mistakes: Mistakes::default(),
@@ -151,6 +154,16 @@ impl<'a> Planner<'a> {
         }
     }
 
+    /// Takes in that a `claim` about progress fails. If it is allowed to, the others are still checked.
+    pub fn note_stuck(&mut self, claim: &Property) {
+        if self.guided.allowed.excuses(claim.name) {
+            self.probing.claims.retain(|other| other.name != claim.name);
+        } else {
+            self.probing.claims.clear();
+            self.covered.is_stuck = true;
+        }
+    }
+
     /// Returns a world for an exhaustive search and its limit on states, if such a search is due.
     ///
     /// It finds what is only a dozen steps deep but needs exactly the right ones, such as many double votes.
@@ -167,7 +180,7 @@ impl<'a> Planner<'a> {
         }
 
         // The first search is a long one, in the simplest world with a clue.
-        let (drawn, max_states) = match self.simplest_lead() {
+        let (drawn, max_states) = match self.simplest_lead(|_| true) {
             Some(lead) if self.searched.is_empty() => (worlds::deeper(&lead.bounds), MANY_STATES),
             _ => {
                 let lead = self.strong_lead(rng).map(|lead| lead.bounds.clone());
@@ -183,15 +196,18 @@ impl<'a> Planner<'a> {
         Some((bounds, max_states))
     }
 
-    /// Returns the lead with the fewest features, and if possible with three servers.
-    pub fn simplest_lead(&self) -> Option<&Lead> {
-        self.leads.iter().min_by_key(|lead| {
-            (
-                lead.bounds.servers != 3,
-                lead.complexity(),
-                lead.bounds.max_term,
-            )
-        })
+    /// Returns the lead that `counts` and has the fewest features, and if possible three servers.
+    pub fn simplest_lead(&self, counts: impl Fn(&Lead) -> bool) -> Option<&Lead> {
+        self.leads
+            .iter()
+            .filter(|lead| counts(lead))
+            .min_by_key(|lead| {
+                (
+                    lead.bounds.servers != 3,
+                    lead.complexity(),
+                    lead.bounds.max_term,
+                )
+            })
     }
 
     /// Draws a world for a random search, and says how to search it.
@@ -277,11 +293,7 @@ impl<'a> Planner<'a> {
             wanted: self.missing_pair(rng),
             opening: Story::default(),
             known_leads: self.lead_of_clue.keys().copied().collect(),
-            probing: if self.covered.is_stuck {
-                Probing::default()
-            } else {
-                self.guided.probing.clone()
-            },
+            probing: self.probing.clone(),
         }
     }
 

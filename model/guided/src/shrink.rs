@@ -79,7 +79,14 @@ impl Guided {
             }
             shrinker.lower_by_search()?;
         }
-        Ok(with_fewest_faults(shrinker.renamed()))
+        let mut found = with_fewest_faults(shrinker.renamed());
+        let Violation {
+            execution,
+            property,
+            ..
+        } = &mut found.violation;
+        execution.mark_broken_invariants(&self.setup(found.bounds.clone()), property);
+        Ok(found)
     }
 }
 

@@ -200,6 +200,14 @@ impl<'a> Transition<'a> {
     pub fn describe(&self) -> String {
         let old_values = variables(self.before);
         let mut actions = Vec::new();
+        if matches!(self.cause, Cause::Crash(_)) {
+            let office = if self.after.is_leader() {
+                " as leader"
+            } else {
+                ""
+            };
+            actions.push(format!("restarts{office}"));
+        }
         for (name, new) in variables(self.after) {
             if let Some((_, old)) = old_values
                 .iter()

@@ -30,6 +30,11 @@ const SHORTENING_STATES_MAX: u64 = 5_000_000;
 /// reduction, only a violation is likely to end the search of a large world.
 const FALLBACK_STATES_MAX: u64 = 20_000_000;
 
+/// The reasons for which a search can lose a reduction.
+const LOST_SYMMETRY: &str = "servers are no longer symmetric";
+const LOST_TERM_ORDER: &str = "terms cannot be searched in order";
+const LOST_DEAD_MESSAGES: &str = "late messages have an effect";
+
 /// Searches the world of `setup`. If a reduction turns out to be wrong for this core, searches again without it.
 ///
 /// Three reductions assume something about the core, and the engine tests these assumptions as it searches:
@@ -55,7 +60,7 @@ pub(crate) fn search(setup: Setup, method: &Method, watch: Watch) -> Result<Sear
             without_symmetry: true,
             ..method.clone()
         };
-        return search(setup, &method, watch);
+        return search(setup, &method, watch).map(|result| result.without(LOST_SYMMETRY));
     }
 
     // A bug can also break a premise of term order. Besides, term order adds executions that cannot really happen, so a
@@ -66,7 +71,7 @@ pub(crate) fn search(setup: Setup, method: &Method, watch: Watch) -> Result<Sear
         warn!(%why, "searching again without term order");
         let mut method = fallback(method);
         method.reductions.term_order = false;
-        return search(setup, &method, watch);
+        return search(setup, &method, watch).map(|result| result.without(LOST_TERM_ORDER));
     }
 
     // The core may also react to a message that was dropped as dead. Only a search that keeps such messages shows
@@ -89,7 +94,7 @@ pub(crate) fn search(setup: Setup, method: &Method, watch: Watch) -> Result<Sear
         let again = search(Setup { kept, ..setup }, &fallback(method), watch)?;
         // Prefer the new result, unless that would lose a violation that only the first search has found.
         if again.violation.is_some() || !has_violation {
-            return Ok(again);
+            return Ok(again.without(LOST_DEAD_MESSAGES));
         }
     }
 
@@ -152,6 +157,7 @@ fn conclude(
         unreached_bounds: model.unreached_bounds(),
         delivered: model.delivered(),
         separate: None,
+        lost_reductions: Vec::new(),
     })
 }
 
@@ -219,7 +225,9 @@ fn violated(model: &RaftModel, found: &Discovery<RaftModel>) -> Option<&'static 
         .find(|property| property.name == found.property)
         .or_else(|| {
             let execution = Execution::of(model, found.path.clone())?;
-            judged().find(|property| execution.violation(property).is_some())
+            let mut demanded =
+                judged().filter(|property| !model.setup().allowed.has(property.name));
+            demanded.find(|property| execution.violation(property).is_some())
         })
 }
 
@@ -294,7 +302,7 @@ fn model_id(setup: &Setup) -> String {
     let witnesses: Vec<_> = setup.watched().map(|witness| witness.name).collect();
     let rest = Setup {
         focus: Vec::new(),
-        liveness: Vec::new(),
+        added: Vec::new(),
         witnesses: Vec::new(),
         situations: Vec::new(),
         ..setup.clone()

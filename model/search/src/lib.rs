@@ -159,6 +159,8 @@ pub struct SearchResult {
     pub delivered: MessageKinds,
     /// Search for the properties that do not tolerate all reductions, if there was one.
     pub separate: Option<Separate>,
+    /// For each reduction that has proved wrong for this core, the reason in a few words.
+    pub lost_reductions: Vec<&'static str>,
 }
 
 /// A second search of the same world, for the safety properties that are not known to [tolerate](Tolerates) every
@@ -303,6 +305,18 @@ fn search_once(
         }
     }
 
+    for witness in result
+        .unreached_witnesses()
+        .filter(|_| result.is_complete())
+    {
+        result.setup.allowed.excuses(witness.name);
+    }
+    if let Some(violation) = &mut result.violation {
+        violation
+            .execution
+            .mark_broken_invariants(&result.setup, violation.property);
+    }
+
     let Progress {
         states, generated, ..
     } = result.report.progress;
@@ -403,6 +417,12 @@ pub fn confirm(
 }
 
 impl SearchResult {
+    /// Records that the search had to do without a reduction, for this `reason`.
+    fn without(mut self, reason: &'static str) -> SearchResult {
+        self.lost_reductions.push(reason);
+        self
+    }
+
     /// Returns the verdict.
     pub fn verdict(&self) -> Verdict {
         match &self.violation {
@@ -430,15 +450,18 @@ impl SearchResult {
             && (self.missed_witnesses().next().is_some() || has_idle_action)
     }
 
+    /// Returns the witnesses of the world that the search has not reached, and is not allowed to miss.
+    pub fn missed_witnesses(&self) -> impl Iterator<Item = &'static Witness> {
+        self.unreached_witnesses()
+            .filter(|witness| !self.setup.allowed.has(witness.name))
+    }
+
     /// Returns the witnesses of the world that the search has not reached. If the world has any, those of its liveness
     /// properties count, too.
-    pub fn missed_witnesses(&self) -> impl Iterator<Item = &'static Witness> {
+    fn unreached_witnesses(&self) -> impl Iterator<Item = &'static Witness> {
         let setup = &self.setup;
         let is_of_liveness = move |witness: &&Witness| {
-            let mut needed = setup
-                .liveness
-                .iter()
-                .filter_map(|property| property.witness);
+            let mut needed = setup.added.iter().filter_map(|property| property.witness);
             !setup.witnesses.is_empty() && needed.any(|needed| needed.name == witness.name)
         };
         setup

@@ -20,6 +20,10 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Searches the world of `setup`.
 pub(crate) fn search(setup: Setup, method: &Method, watch: Watch) -> Result<SearchResult, Failure> {
+    let setup = Setup {
+        first_only: true,
+        ..setup
+    };
     if method.engine == Engine::StaterightSimulation {
         let setup = Setup {
             only_changes: true,
@@ -146,6 +150,7 @@ fn drive(
         unreached_bounds: checker.model().unreached_bounds(),
         delivered: checker.model().delivered(),
         separate: None,
+        lost_reductions: Vec::new(),
     })
 }
 

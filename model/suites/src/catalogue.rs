@@ -434,7 +434,7 @@ const BY_HAND: &[Suite] = &[
         quick: &[
             world("3 servers · terms <= 2 · timeouts <= 2 · commands <= 1 · reads <= 1",
                 &[READ_AFTER_ROUND, READ_WAITED_FOR_NOOP, READ_AT_REPLACED_LEADER, COMMAND_COMMITTED,
-                  SECOND_LEADER, ENTRY_TRUNCATED]),
+                  READ_AFTER_WRITE, SECOND_LEADER, ENTRY_TRUNCATED]),
             unreduced_world("3 servers · terms <= 1 · reads <= 2",
                 &[READ_AFTER_ROUND, TWO_READS_AT_ONCE, READ_WAITED_FOR_NOOP]),
             world("3 servers · terms <= 2 · timeouts <= 2 · retries <= 1 · reads <= 1 · entries per message <= 2 · log reads",
@@ -679,7 +679,7 @@ impl Scope {
             .map(|name| Property::named(name).expect("the property exists"));
         Setup {
             witnesses: self.witnesses.to_vec(),
-            liveness: liveness.collect(),
+            added: liveness.collect(),
             unreduced: self.unreduced,
             ..Setup::new(self.bounds())
         }

@@ -12,8 +12,10 @@
 //! | [`second_opinion`] | the same four properties, checked by stateright's own checker |
 //! | [`experiment`] | one world, searched without a rule and with it |
 //! | [`samples`] | the random searches of `check`: short ones, and the whole one for a changed core |
+//! | [`allowances`] | what a user can allow to be broken |
 //! | [`walk`] | plain random walks, for tests |
 
+pub mod allowances;
 pub mod catalogue;
 pub mod experiment;
 pub mod main_checks;

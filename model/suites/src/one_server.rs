@@ -23,7 +23,7 @@ mod violation;
 use std::fmt;
 use std::time::{Duration, Instant};
 
-use raftlab_actors::{Class, LongLogs, MessageKinds, Property};
+use raftlab_actors::{Allowed, Class, LongLogs, MessageKinds, Property};
 use raftlab_common::Verdict;
 use raftlab_core::{Features, Lease, Limits, ReadMode, Rule, ServerId, Span};
 use serde::Serialize;
@@ -73,6 +73,26 @@ pub fn shipped_limits() -> Limits {
         ..Limits::default()
     }
 }
+
+/// Names of all that these checks demand besides the properties and the proof obligations.
+pub const NAMES: [&str; 16] = [
+    host::WRITES_MATCH_STATE,
+    host::EFFECTS_WAIT_FOR_DISK,
+    host::APPLY_IN_ORDER,
+    host::LEADER_CAN_CRASH,
+    host::DISK_SURVIVES_SAVING.0,
+    host::FEATURES_KEEP_SETTINGS.0,
+    host::WRITES_CANNOT_TEAR.0,
+    host::CHUNKS_ARE_PASSED_ON.0,
+    driver_checks::SNAPSHOTS_WHEN_DUE,
+    driver_checks::CHUNKS_CONTINUE,
+    driver_checks::FOLLOWERS_ARE_TRACKED,
+    group::NAME,
+    leader_progress::NAME,
+    sample::WITNESS,
+    sample::BURSTS_WITNESS,
+    sample::PROMISE_WITNESS,
+];
 
 /// A function that says whether a check must stop, after this many steps or cases.
 type MustStop<'a> = &'a dyn Fn(u64) -> bool;
@@ -142,16 +162,16 @@ impl ServerCheck {
 
     /// Runs the check, optionally with a disabled rule of the core. It obeys the method's timeout and interrupt. The limit
     /// on states also limits the steps of a sample.
-    pub fn run(self, without: Option<Rule>, method: &Method) -> ServerResult {
+    pub fn run(self, without: Option<Rule>, allowed: &Allowed, method: &Method) -> ServerResult {
         let start = Instant::now();
         let must_stop =
             |count| method.must_stop(start) || method.max_states.is_some_and(|max| count >= max);
 
         let mut drawn = MessageKinds::new();
         let (count, ending) = match self {
-            ServerCheck::Sample(campaign) => campaign.run(without, &must_stop, &mut drawn),
-            ServerCheck::LongLogs => check_long_logs(without, &must_stop),
-            ServerCheck::Sessions => sessions::run(&must_stop),
+            ServerCheck::Sample(campaign) => campaign.run(without, allowed, &must_stop, &mut drawn),
+            ServerCheck::LongLogs => check_long_logs(without, allowed, &must_stop),
+            ServerCheck::Sessions => sessions::run(allowed, &must_stop),
         };
         ServerResult {
             check: self,
@@ -173,14 +193,16 @@ fn survives_saving<T: Serialize + DeserializeOwned + PartialEq>(value: &T) -> bo
     copies.iter().all(|copy| copy.as_ref() == Some(value))
 }
 
-fn check_long_logs(without: Option<Rule>, must_stop: MustStop) -> (u64, Ending) {
+fn check_long_logs(without: Option<Rule>, allowed: &Allowed, must_stop: MustStop) -> (u64, Ending) {
     let mut count = 0;
     for case in LongLogs::all() {
         if must_stop(count) {
             return (count, Ending::Stopped);
         }
         count += 1;
-        if let Err((name, why, events)) = case.check(without) {
+        if let Err((name, why, events)) = case.check(without)
+            && !allowed.excuses(name)
+        {
             let violation = CaseViolation {
                 setting: case.to_string(),
                 events,

@@ -5,11 +5,12 @@
 //! client's command and a crash.
 
 use raftlab_actors::witness::{COMMAND_COMMITTED, LEADER_CRASHED, SECOND_LEADER};
-use raftlab_actors::{Bounds, Setup};
+use raftlab_actors::{Allowed, Bounds, Setup};
 use raftlab_common::{Failure, Verdict};
 use raftlab_engine::Reductions;
 use raftlab_traces::gallery;
 
+use crate::allowances::need_of;
 use crate::main_checks::MainCheck;
 use raftlab_search::{Engine, Method, SearchResult, search};
 
@@ -22,6 +23,8 @@ pub struct SecondOpinion {
     pub with_rule: Answers,
     /// Results with the property's rule disabled.
     pub without_rule: Answers,
+    /// True if the user has allowed the outcome, although the property does not hold only with its rule.
+    pub is_excused: bool,
 }
 
 /// The results of four searches of the same world.
@@ -56,7 +59,11 @@ impl SecondOpinion {
     /// # Errors
     ///
     /// Fails if a search has a bug.
-    pub fn run(check: &'static MainCheck, method: &Method) -> Result<SecondOpinion, Failure> {
+    pub fn run(
+        check: &'static MainCheck,
+        allowed: &Allowed,
+        method: &Method,
+    ) -> Result<SecondOpinion, Failure> {
         let bounds = check.small.parse::<Bounds>();
         let bounds =
             bounds.map_err(|error| Failure::internal(format!("{}: {error}", check.small)))?;
@@ -80,11 +87,18 @@ impl SecondOpinion {
             ..with_rule.clone()
         };
 
-        Ok(SecondOpinion {
+        let mut opinion = SecondOpinion {
             check,
             with_rule: Answers::of(&with_rule, method)?,
             without_rule: Answers::of(&without_rule, method)?,
-        })
+            is_excused: false,
+        };
+        opinion.is_excused = match (opinion.with_rule.stateright, opinion.verdict()) {
+            (Answer::Fails(_), _) => allowed.excuses(check.property.name),
+            (_, Verdict::Vacuous) => allowed.excuses(need_of(check.rule)),
+            _ => false,
+        };
+        Ok(opinion)
     }
 
     /// Returns the number of states in which stateright has found the property to hold.
@@ -111,6 +125,7 @@ impl SecondOpinion {
 
         match (self.with_rule.stateright, self.without_rule.stateright) {
             (Answer::Holds(_), Answer::Fails(_)) => Verdict::Verified,
+            _ if self.is_excused => Verdict::Verified,
             // The suites contain this world. They report the violation, and draw it.
             (Answer::Fails(_), _) => Verdict::Incomplete,
             _ => Verdict::Vacuous,

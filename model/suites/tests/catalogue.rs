@@ -25,7 +25,7 @@ fn bounds_are_valid_and_in_standard_form() {
                 suite.name,
                 scope.bounds
             );
-            assert_eq!(scope.setup().liveness.len(), scope.liveness.len());
+            assert_eq!(scope.setup().added.len(), scope.liveness.len());
             // A mix of heartbeats and retries changes nothing that a witness could see.
             assert!(
                 !scope.witnesses.is_empty() || suite.name == mixes::NAME,

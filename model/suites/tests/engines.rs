@@ -13,7 +13,7 @@ use raftlab_traces::gallery;
 
 fn searched(scope: &Scope, method: &Method) -> SearchResult {
     let setup = Setup {
-        liveness: Vec::new(),
+        added: Vec::new(),
         ..scope.setup()
     };
     search(scope.bounds, setup, method, &|_| ())
@@ -143,7 +143,12 @@ fn a_world_can_have_more_properties_than_the_engine_takes() {
 /// takes a real one that passes, and falsifies one part of it at a time.
 #[test]
 fn a_second_opinion_passes_only_if_all_searches_agree() {
-    let real = SecondOpinion::run(&MAIN_CHECKS[3], &Method::default()).expect("eight searches");
+    let real = SecondOpinion::run(
+        &MAIN_CHECKS[3],
+        &raftlab_actors::Allowed::default(),
+        &Method::default(),
+    )
+    .expect("eight searches");
     assert_eq!(real.verdict(), Verdict::Verified, "{real:?}");
 
     // It is an error if one search has another number of states, finds a violation, or never exercises the property.

@@ -11,7 +11,11 @@ use raftlab_suites::catalogue::Tier;
 use raftlab_suites::one_server::{Ending, ServerCheck, ServerResult};
 
 fn run(check: ServerCheck, without: Option<Rule>) -> ServerResult {
-    check.run(without, &Method::default())
+    check.run(
+        without,
+        &raftlab_actors::Allowed::default(),
+        &Method::default(),
+    )
 }
 
 /// Returns the first violation that the checks of the quick tier find without a guard.
@@ -136,7 +140,6 @@ fn a_violation_keeps_only_the_steps_and_features_that_it_needs() {
         "{}",
         violation.setting()
     );
-    assert_eq!(violation.suspects()[0].text, "fn handle_request_vote");
 }
 
 /// Safety does not need these guards, so no obligation speaks of them.

@@ -110,7 +110,7 @@ fn setups() -> impl Iterator<Item = Setup> {
     let scopes = SUITES.iter().flat_map(|suite| suite.quick);
     scopes
         .map(|scope| Setup {
-            liveness: Vec::new(),
+            added: Vec::new(),
             ..scope.setup()
         })
         .filter(|setup| !setup.unreduced)

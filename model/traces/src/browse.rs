@@ -11,7 +11,6 @@ use crate::execution::Execution;
 /// Returns the model of a world for browsing: it has every step that changes something.
 pub fn model(setup: Setup) -> RaftModel {
     RaftModel::new(Setup {
-        first_only: false,
         only_changes: true,
         remove_dead: false,
         ..setup

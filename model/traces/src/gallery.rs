@@ -29,7 +29,6 @@ mod code;
 mod entry;
 mod index;
 mod searched;
-mod suspects;
 
 use std::sync::LazyLock;
 
@@ -38,12 +37,12 @@ use raftlab_common::suggest::unknown;
 use raftlab_common::{Failure, Verdict};
 use raftlab_viewer::stream::{Detail, Stream};
 
+pub use crate::core_files::Code;
 use crate::execution::Execution;
 use crate::trace::{Trace, columns};
-pub use code::{Code, code};
+pub use code::code;
 pub use index::index;
 pub use searched::{End, Searched, counted_states};
-pub use suspects::{suspects, suspects_of_input, suspects_of_property, suspects_of_restart};
 
 /// Name and text of each trace in `counterexamples/rules/`, sorted by name.
 const TRACES: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/traces.rs"));
@@ -307,7 +306,7 @@ impl Counterexample {
             max_faults: 0,
             ..self.bounds.clone()
         });
-        setup.liveness = if self.violated.is_liveness() {
+        setup.added = if self.violated.is_liveness() {
             vec![self.violated]
         } else {
             Vec::new()

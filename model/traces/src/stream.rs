@@ -213,6 +213,11 @@ impl Execution {
         let named = |server: &Server| {
             let mut shown = recent_state(server, usize::MAX, self.describe);
             shown.disk.log = server.disk.log.to_string();
+            shown.snapshot_contents = server.raft().snapshot().map(|snapshot| {
+                let entries = model::decode_state(&snapshot.reference);
+                let entries: Vec<_> = entries.iter().map(ToString::to_string).collect();
+                format!("up to {} holds [{}]", snapshot.last, entries.join(" "))
+            });
             (server.raft().id().to_string(), shown)
         };
         state.servers().into_iter().map(named).collect()

@@ -385,6 +385,9 @@ pub struct ServerState {
     /// Index of the last entry that the snapshot contains.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub snapshot: Option<u64>,
+    /// The last entry that the snapshot claims to have, and those that it has, if they are known.
+    #[serde(skip)]
+    pub snapshot_contents: Option<String>,
     /// Configuration inside the snapshot, in the notation of `members`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub snapshot_members: Option<String>,

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use clap::builder::PossibleValuesParser;
 use clap::{Args, Parser, Subcommand, ValueEnum};
 use raftlab_core::Body;
+use raftlab_suites::allowances::Allowance;
 use raftlab_suites::catalogue::Tier;
 use raftlab_terminal::{Choices, Common, one_of};
 use raftlab_traces::gallery::Counterexample;
@@ -36,6 +37,9 @@ pub struct Cli {
     /// Stop at the first violation, and do not search for a broken guarantee or a stuck cluster
     #[arg(long)]
     pub no_damage_search: bool,
+    /// Deviations that plain `check` allows.
+    #[command(flatten)]
+    pub allow: AllowArgs,
     /// Threads of plain `check`.
     #[command(flatten)]
     pub threads: Threads,
@@ -180,6 +184,9 @@ pub struct RunArgs {
     /// Stop at the first violation, and do not search for a broken guarantee or a stuck cluster
     #[arg(long, hide_short_help = true)]
     pub no_damage_search: bool,
+    /// Allowed deviations.
+    #[command(flatten)]
+    pub allow: AllowArgs,
     /// Properties and bounds.
     #[command(flatten)]
     pub subject: SubjectArgs,
@@ -189,6 +196,17 @@ pub struct RunArgs {
     /// Method.
     #[command(flatten)]
     pub method: MethodArgs,
+}
+
+/// The deviations that a user has meant.
+#[derive(Clone, Debug, Default, Args)]
+pub struct AllowArgs {
+    /// Let a change of the design break this; can be repeated
+    ///
+    /// NAME is an internal invariant, a proof obligation, a liveness property or a witness, but never a guarantee. If `check`
+    /// finds no damage, it prints the names that your change needs. With an allowance, it always searches for the damage.
+    #[arg(long = "allow", value_name = "NAME", value_parser = Allowance::find)]
+    pub allowances: Vec<&'static Allowance>,
 }
 
 /// Arguments that choose the starting world by name.

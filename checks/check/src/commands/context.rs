@@ -52,6 +52,15 @@ impl Context {
 
     /// Runs a plan, and shows its progress.
     pub fn run<'p>(&self, plan: &'p Plan) -> Result<Results<'p>, Failure> {
+        self.run_showing(plan, true)
+    }
+
+    /// Does the same, but prints no rows for the main properties.
+    pub fn run_without_rows<'p>(&self, plan: &'p Plan) -> Result<Results<'p>, Failure> {
+        self.run_showing(plan, false)
+    }
+
+    fn run_showing<'p>(&self, plan: &'p Plan, has_rows: bool) -> Result<Results<'p>, Failure> {
         let console = &self.console;
         let has_details = self.shows_details_of_trial(plan);
         let rows = Mutex::new(Rows::default());
@@ -59,7 +68,7 @@ impl Context {
             Event::Working(started, activity) => {
                 console.progress(|| progress::line(activity, started, plan.jobs.len()));
             }
-            Event::Main(result) => {
+            Event::Main(result) if has_rows => {
                 // The lock keeps the rows in their order.
                 let mut rows = rows.lock();
                 self.print(WriteOut::Table, &rows.add(result, console));
@@ -70,7 +79,7 @@ impl Context {
             Event::Tried(result) if !has_details && self.common.write_out != WriteOut::Json => {
                 console.print(&trial::line(result.trial, &result.experiment(), console));
             }
-            Event::WithoutRule(..) | Event::Tried(_) => {}
+            Event::Main(_) | Event::WithoutRule(..) | Event::Tried(_) => {}
         })
     }
 

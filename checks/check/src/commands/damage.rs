@@ -11,7 +11,6 @@ use raftlab_terminal::WriteOut;
 use raftlab_terminal::console::{labeled_command, wrap_words};
 use raftlab_terminal::rundir::RunDir;
 use raftlab_traces::execution::Violation;
-use raftlab_traces::gallery;
 use raftlab_traces::trace::{NO_RULE, Trace};
 use raftlab_viewer::overview::Part;
 use raftlab_viewer::{BYTES_MAX, page_within};
@@ -27,6 +26,9 @@ use crate::run::{GuidedResult, Results};
 
 /// Name of the files with the execution that shows the damage, without their extension.
 const FILE_STEM: &str = "damage";
+
+/// Value of the JSON field `ending` if there is no damage.
+const NONE_FOUND: &str = "none found";
 
 /// The result of the second search.
 pub(super) struct DamageReport {
@@ -118,6 +120,11 @@ impl DamageReport {
         }
     }
 
+    /// Returns whether the search has done all its work, and has found no damage.
+    pub(super) fn is_harmless(&self) -> bool {
+        self.json["ending"] == NONE_FOUND
+    }
+
     /// Returns the part of the run's page about the second search.
     pub(super) fn part(&self) -> Part {
         Part {
@@ -176,7 +183,7 @@ fn print_result(
             "undecided",
             format!("Whether a guarantee fails is undecided: {why}"),
         ),
-        None => DamageReport::new("none found", "No guarantee fails in this sample".into()),
+        None => DamageReport::new(NONE_FOUND, "No guarantee fails in this sample".into()),
     };
 
     let mut report = match found {
@@ -227,7 +234,7 @@ fn print_found(
     let text = [
         picture(&execution.stream(&title, Some(property)), &context.console),
         format!("\n{}\n", listed("world", &[bounds.to_string()])),
-        places(&gallery::suspects(&execution, property)),
+        places(plan.without),
         replay_command(&path),
     ];
     context.print(WriteOut::Table, &text.concat());

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use raftlab_common::{Failure, Verdict};
 use raftlab_suites::catalogue::mixes;
 use raftlab_suites::main_checks::MAIN_CHECKS;
+use raftlab_suites::samples::Subject;
 use raftlab_terminal::WriteOut;
 use raftlab_terminal::console::labeled_command;
 use raftlab_terminal::rundir::RunDir;
@@ -17,7 +18,7 @@ use super::context::Context;
 use super::damage::{self, DamageReport};
 use crate::plan::Plan;
 use crate::report::text::{Detail, overruling_line, verdict_line};
-use crate::report::{changed_core, guided, json, one_server, page, summary, world};
+use crate::report::{allowances, changed_core, guided, json, one_server, page, summary, world};
 use crate::request::Request;
 use crate::run::{Results, WorldResult};
 
@@ -46,19 +47,39 @@ fn run_and_report(plan: &Plan, has_hidden_limit: bool, context: &Context) -> Res
     if let Some(text) = changed_core::announcement(plan) {
         context.console.note(&text);
     }
-    let results = context.run(plan)?;
-    let trace = save_violation(&results, &dir)?;
-    let trace = trace.as_deref();
+    let survey = plan.survey();
+    let mut results = context.run(plan)?;
+    let mut trace = show(&results, &dir, context)?;
+    let mut damage = damage::after(&results, &dir, context)?;
 
-    // Of several jobs, only problems are printed in detail, unless the output is verbose.
-    let detail = match context.common.verbose {
-        0 if plan.jobs.len() > 1 => Detail::Problems,
-        0 => Detail::Usual,
-        _ => Detail::Verbose,
+    // A harmless violation has cut the other searches short. They may still find damage, or more that is harmless.
+    let is_harmless = damage.as_ref().is_some_and(DamageReport::is_harmless);
+    let may_be_meant = plan.without.is_none() && !plan.request.is_random;
+    let mut is_surveyed = match results.verdict() {
+        Verdict::Vacuous => !results.is_cut_short,
+        _ => is_harmless && results.sample_of(Subject::Damage).is_some(),
     };
-    print_jobs(&results, trace, detail, context);
+    let mut is_too_large = results.has_outgrown_the_state_limit();
+    if is_harmless && may_be_meant && !is_surveyed {
+        context.print(
+            WriteOut::Table,
+            "\nNow finishing the other searches, to list all that this core breaks.\n\n",
+        );
+        let surveyed = context.run_without_rows(&survey)?;
+        is_surveyed = surveyed.broken().is_none() && !surveyed.is_cut_short;
+        is_too_large = surveyed.has_outgrown_the_state_limit();
+        if surveyed.broken().is_some() {
+            trace = show(&surveyed, &dir, context)?;
+            damage = damage::after(&surveyed, &dir, context)?;
+            results = surveyed;
+        }
+    }
+    let offer = plan
+        .allowing_all(has_hidden_limit && !is_too_large)
+        .filter(|_| is_surveyed && may_be_meant);
 
-    let damage = damage::after(&results, &dir, context)?;
+    let trace = trace.as_deref();
+    let detail = detail(plan, context);
     let part = damage.as_ref().map(DamageReport::part);
     let page = dir.write(PAGE, &page::of_run(&results, trace, part))?;
     let console = &context.console;
@@ -72,6 +93,9 @@ fn run_and_report(plan: &Plan, has_hidden_limit: bool, context: &Context) -> Res
         && plan.jobs.len() > 1
     {
         context.print(WriteOut::Table, &overruling_line(guarantee, console));
+    }
+    if let Some(request) = &offer {
+        context.print(WriteOut::Table, &allowances::offer(request));
     }
     let explanation = match &damage {
         Some(damage) => damage.explanation.clone(),
@@ -87,12 +111,35 @@ fn run_and_report(plan: &Plan, has_hidden_limit: bool, context: &Context) -> Res
     }
 
     let mut json = json::of_run(&results, trace);
+    json["allow"] = offer.map(|request| request.to_string()).into();
     json["damage"] = damage.map(|damage| damage.json).into();
     context.finish_allowing(&dir, json, verdict, plan.request.allows_incomplete)
 }
 
+/// Saves the counterexample of a run, and prints the results of its single jobs. Returns the path of the counterexample.
+fn show(results: &Results, dir: &RunDir, context: &Context) -> Result<Option<PathBuf>, Failure> {
+    let trace = save_violation(results, dir)?;
+    print_jobs(
+        results,
+        trace.as_deref(),
+        detail(results.plan, context),
+        context,
+    );
+    Ok(trace)
+}
+
+/// Of several jobs, only problems are printed in detail, unless the output is verbose.
+fn detail(plan: &Plan, context: &Context) -> Detail {
+    let is_single = plan.jobs.len() == 1 || plan.worlds().count() == 1;
+    match context.common.verbose {
+        0 if is_single => Detail::Usual,
+        0 => Detail::Problems,
+        _ => Detail::Verbose,
+    }
+}
+
 /// Saves the counterexample of a run as a page and as a trace, if it has one. Returns the path of the trace.
-fn save_violation(results: &Results, dir: &RunDir) -> Result<Option<PathBuf>, Failure> {
+pub(super) fn save_violation(results: &Results, dir: &RunDir) -> Result<Option<PathBuf>, Failure> {
     let plan = results.plan;
     let of_world = results.worlds.iter().find_map(|world| {
         let violation = world.result.as_ref().ok()?.violation.as_ref()?;
@@ -139,7 +186,7 @@ fn print_jobs(results: &Results, trace: Option<&Path>, detail: Detail, context: 
     }
     for result in &results.servers {
         if is_shown(result.verdict()) {
-            show(&one_server::text(result, console));
+            show(&one_server::text(result, plan.without, console));
         }
         context.print(WriteOut::Simple, &one_server::line(result));
     }
@@ -183,7 +230,10 @@ fn next_command(results: &Results, has_hidden_limit: bool) -> Option<(&'static s
             Request::weaken(gallery::named(MAIN_CHECKS[0].rule)?),
         ));
     }
-    if has_hidden_limit && results.has_only_outgrown_the_state_limit() {
+    if has_hidden_limit
+        && results.verdict() == Verdict::Incomplete
+        && results.has_outgrown_the_state_limit()
+    {
         return Some(("longer", plan.request.clone()));
     }
     let random = results.samples.first().filter(|_| plan.request.is_random)?;

@@ -1,6 +1,6 @@
 //! A plan, and its jobs.
 
-use raftlab_actors::Setup;
+use raftlab_actors::{Allowed, Setup};
 use raftlab_ask::Question;
 use raftlab_core::Rule;
 use raftlab_guided::Guided;
@@ -8,7 +8,7 @@ use raftlab_search::Method;
 use raftlab_suites::catalogue::{Place, Suite};
 use raftlab_suites::main_checks::MainCheck;
 use raftlab_suites::one_server::ServerCheck;
-use raftlab_suites::samples::Sample;
+use raftlab_suites::samples::{Sample, Subject};
 use raftlab_traces::gallery::Counterexample;
 
 use crate::request::{Environment, Request};
@@ -29,6 +29,8 @@ pub struct Plan {
     pub request: Request,
     /// The rule that is disabled in all jobs: that of `--without`, or of the trace of `--from`.
     pub without: Option<&'static Counterexample>,
+    /// What the jobs may find broken, with the record of what they have.
+    pub allowed: Allowed,
     /// The jobs, in the order in which they start.
     pub jobs: Vec<Job>,
     /// Number of the first jobs that run side by side. The others then run one after another.
@@ -138,6 +140,14 @@ impl World {
     /// Returns the suite under which reports list this world.
     pub fn suite(&self) -> &'static Suite {
         self.place.map_or(OWN_WORLD, |place| place.suite)
+    }
+}
+
+impl GuidedJob {
+    /// Returns whether this is the search for the damage with which a run ends.
+    pub fn is_whole_search(&self) -> bool {
+        self.sample
+            .is_some_and(|sample| sample.subject == Subject::Damage)
     }
 }
 

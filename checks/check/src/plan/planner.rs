@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use raftlab_actors::{Property, Setup};
+use raftlab_actors::{Allowed, Setup};
 use raftlab_ask::Question;
 use raftlab_common::Failure;
 use raftlab_guided::Probing;
@@ -50,23 +50,13 @@ impl Plan {
     /// only what clients rely on: the guarantees, and progress unless the cluster `is_stuck` already. It takes nothing
     /// else from the first search, whose jobs race each other.
     pub fn damage(&self, is_stuck: bool) -> Option<Plan> {
-        if self.request.skips_damage {
-            return None;
-        }
-        let mut search = random::guided(self, Property::guarantees().collect());
-        if !is_stuck {
-            search.probing = Probing::of_all_claims();
-        }
-
-        // It begins with the world that the user's bounds describe, if there is only one.
-        let worlds: Vec<_> = self.worlds().collect();
-        if let [only] = worlds[..]
-            && self.request.has_own_bounds()
-        {
-            search.first_world = Some(only.world.setup.bounds.clone());
+        let mut search = random::for_damage(self);
+        if is_stuck {
+            search.probing = Probing::default();
         }
         let sample = None;
-        Some(self.with_only(Job::Guided(GuidedJob { search, sample }.into())))
+        let job = Job::Guided(GuidedJob { search, sample }.into());
+        (!self.request.skips_damage).then(|| self.with_only(job))
     }
 
     /// Returns the search of a world that is open in the Explorer, for at most this `time`. It uses no reduction that
@@ -119,9 +109,14 @@ impl Plan {
 /// Returns the plan of a request, or the first reason against it.
 fn attempt(request: &Request, environment: &Environment) -> Result<Plan, Refusal> {
     let of_trace = environment.from.as_ref().and_then(|from| from.rule);
+    let allowed = request
+        .allowances
+        .iter()
+        .flat_map(|allowance| allowance.names.clone());
     let mut plan = Plan {
         request: method::with_seed_of_walks(request, environment),
         without: request.start.without.or(of_trace),
+        allowed: Allowed::default().only(allowed),
         jobs: Vec::new(),
         side_by_side: 0,
         workers: request.threads.map_or(environment.cores, usize::from),
@@ -143,6 +138,7 @@ fn attempt(request: &Request, environment: &Environment) -> Result<Plan, Refusal
             plan.jobs.push(Job::World(job.into()));
         }
     }
+    run::add_whole_search(&mut plan);
     Ok(plan)
 }
 

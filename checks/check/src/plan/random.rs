@@ -144,6 +144,21 @@ pub fn guided(plan: &Plan, focus: Vec<&'static Property>) -> Guided {
     }
 }
 
+/// Returns the search for a broken guarantee or a stuck cluster. It begins with the world that the user's bounds
+/// describe, if there is only one.
+pub fn for_damage(plan: &Plan) -> Guided {
+    let worlds: Vec<_> = plan.worlds().collect();
+    let first_world = match worlds[..] {
+        [only] if plan.request.has_own_bounds() => Some(only.world.setup.bounds.clone()),
+        _ => None,
+    };
+    Guided {
+        probing: Probing::of_all_claims(),
+        first_world,
+        ..guided(plan, Property::guarantees().collect())
+    }
+}
+
 /// Returns the method of a search on all threads. It gives the same answer each time, unless the user chooses another seed.
 pub fn method(plan: &Plan) -> Method {
     Method {

@@ -42,7 +42,6 @@ pub fn add_plain(plan: &mut Plan) -> Result<(), Refusal> {
     let [main, extra, others] = all_suites(worlds, Tier::Quick, &method);
     plan.jobs = [main, extra, others].concat();
     plan.side_by_side = plan.jobs.len();
-    add_whole_search(plan);
     Ok(())
 }
 
@@ -100,7 +99,6 @@ pub fn add_worlds(plan: &mut Plan) -> Result<(), Refusal> {
         plan.side_by_side = extra.len();
         plan.jobs = [extra, main, others].concat();
     }
-    add_whole_search(plan);
     Ok(())
 }
 
@@ -118,14 +116,22 @@ fn progress_job(plan: &Plan) -> Job {
     Job::Guided(GuidedJob { search, sample }.into())
 }
 
-/// Ends a run of all suites with the whole guided search, on all threads, if the core has not had that yet.
-fn add_whole_search(plan: &mut Plan) {
-    if plan.is_whole() && !plan.changed_files().is_empty() {
-        let job = GuidedJob {
-            search: WHOLE_SEARCH.guided(random::method(plan)),
-            sample: Some(&WHOLE_SEARCH),
+/// Ends a run with the whole search for the damage, on all threads: if it runs all suites on a core that has not had that
+/// search, or if it allows something that would otherwise lead to it.
+pub fn add_whole_search(plan: &mut Plan) {
+    let is_new_core = plan.is_whole() && !plan.changed_files().is_empty();
+    let could_hide_damage = !plan.request.allowances.is_empty() && !plan.request.skips_damage;
+    if is_new_core || could_hide_damage {
+        let whole = WHOLE_SEARCH.guided(Method::default());
+        let search = Guided {
+            aim: whole.aim,
+            budget: whole.budget,
+            situations: whole.situations,
+            ..random::for_damage(plan)
         };
-        plan.jobs.push(Job::Guided(job.into()));
+        let sample = Some(&WHOLE_SEARCH);
+        plan.jobs
+            .push(Job::Guided(GuidedJob { search, sample }.into()));
     }
 }
 

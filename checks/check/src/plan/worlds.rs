@@ -150,11 +150,11 @@ fn disable(rule: &Counterexample, setup: &mut Setup) {
 
     // No safety property would notice a rule that only progress needs, so check the rule's liveness property, too.
     let is_listed = setup
-        .liveness
+        .added
         .iter()
         .any(|property| property.name == rule.property);
     if rule.property().is_liveness() && !is_listed && can_show(rule, &setup.bounds) {
-        setup.liveness.push(rule.property());
+        setup.added.push(rule.property());
     }
 }
 

@@ -78,7 +78,12 @@ pub(crate) fn text(
     format!(
         "{}{}trace   {}\n",
         fit(&heading),
-        counterexample(&violation.execution, violation.property, console),
+        counterexample(
+            &violation.execution,
+            violation.property,
+            plan.without,
+            console
+        ),
         trace.display()
     )
 }
@@ -88,7 +93,7 @@ pub(crate) fn summary(result: &GuidedResult) -> Option<String> {
     let worlds = result.covered.worlds;
     Some(match result.job.sample?.subject {
         Subject::Damage => format!(
-            "guarantees and progress in {} more worlds of the changed core",
+            "guarantees and progress in {} more random worlds",
             grouped(worlds)
         ),
         // It shares a line with the worlds that check progress.

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use super::text::trace_of;
 use super::world::{is_exact, kept, total};
-use super::{changed_core, guided, main_properties, one_server, properties};
+use super::{allowances, changed_core, guided, main_properties, one_server, properties};
 use crate::cli::engine_name;
 use crate::plan::Hint;
 use crate::run::{Results, WorldResult};
@@ -30,6 +30,7 @@ pub(crate) fn of_run(run: &Results, trace: Option<&Path>) -> Value {
         "schema": "raftlab-check/4",
         "rerun": run.plan.request.to_string(),
         "without": run.plan.without.map(|rule| rule.name),
+        "allowed": allowances::json(run),
         "core": changed_core::json(run),
         "seconds": run.seconds,
         "states": totals.states,
@@ -85,6 +86,7 @@ fn counts(result: &SearchResult, method: &Method) -> Value {
         "threads": method.threads,
         "symmetry": report.symmetry,
         "reductions": report.reductions,
+        "lost_reductions": result.lost_reductions,
         "premise_pairs": report.premise_pairs,
         "drops_dead": result.setup.removes_dead(),
         "kept": kept(result),

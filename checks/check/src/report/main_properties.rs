@@ -47,13 +47,24 @@ impl Extent {
     }
 }
 
-/// Returns the row, which starts with `mark`.
+/// Returns the row. It starts with the `mark` of a success only if the property holds, and fails without its rule.
 pub(crate) fn row(main: &MainResult, mark: &str) -> String {
     let outcome = match main.failure {
         Some((property, steps)) => format!("{property} fails in {steps} steps"),
-        None if main.verdict == Verdict::Vacuous => "it does not fail".into(),
-        None => "the search has not finished".into(),
+        None if main.verdict == Verdict::Incomplete => "the search has not finished".into(),
+        None => "it holds, too: this shows nothing".into(),
     };
+    let mark = if main.failure.is_some() && !main.is_allowed {
+        mark
+    } else {
+        "–"
+    };
+    if main.is_allowed {
+        return format!(
+            "{mark} {:24}allowed not to hold\n",
+            main.check.property.name
+        );
+    }
     let other_world = if main.refuted_in == main.bounds {
         String::new()
     } else {
@@ -239,13 +250,20 @@ pub(super) fn other_results(run: &Results) -> Vec<(Extent, String)> {
         [] => "any input",
         _ => "the known inputs",
     };
+    let demanded = OBLIGATIONS
+        .iter()
+        .filter(|obligation| !run.plan.allowed.has(obligation.name));
+    let which = match demanded.count() {
+        all if all == OBLIGATIONS.len() => "our".into(),
+        some => format!("{some} of our"),
+    };
     sampled.extend([
         format!(
             "progress on fair schedules, no proof: {} worlds, {random} random ones",
             with_liveness.len()
         ),
         format!(
-            "one server with {inputs} meets our {} proof obligations",
+            "one server with {inputs} meets {which} {} proof obligations",
             OBLIGATIONS.len()
         ),
     ]);

@@ -5,7 +5,7 @@ use raftlab_suites::one_server::{
     CaseViolation, Ending, ServerCheck, ServerResult, StepsViolation,
 };
 use raftlab_terminal::console::{Console, fit, text_width, wrap_words};
-use raftlab_traces::gallery::suspects_of_property;
+use raftlab_traces::gallery::Counterexample;
 use raftlab_viewer::draw;
 use serde_json::{Value, json};
 
@@ -24,11 +24,15 @@ pub(crate) fn effort(result: &ServerResult) -> String {
 }
 
 /// Returns a result as text for people: one line, or the whole violation.
-pub(crate) fn text(result: &ServerResult, console: &Console) -> String {
+pub(crate) fn text(
+    result: &ServerResult,
+    without: Option<&Counterexample>,
+    console: &Console,
+) -> String {
     let mark = mark(result.verdict(), console);
-    let (story, suspects) = match &result.ending {
-        Ending::Steps(violation) => (steps(violation), violation.suspects()),
-        Ending::Case(violation) => (case(violation), suspects_of_property(violation.broken.name)),
+    let story = match &result.ending {
+        Ending::Steps(violation) => steps(violation),
+        Ending::Case(violation) => case(violation),
         Ending::Passed | Ending::Stopped | Ending::Missed(_) => {
             let check = result.check.to_string();
             let missed = headline(result).map(|missed| format!("{mark} {missed}\n"));
@@ -51,7 +55,7 @@ pub(crate) fn text(result: &ServerResult, console: &Console) -> String {
             "\n\n",
         ]);
     }
-    text + &places(&suspects)
+    text + &places(without)
 }
 
 /// Says in a few words what is wrong, if anything is.

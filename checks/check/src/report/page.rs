@@ -11,7 +11,8 @@ use raftlab_viewer::overview::{self, Part};
 
 use super::main_properties::{FAULTS, HEADING, row};
 use super::summary::{
-    checks, explanation, limits_in_sentences, lines_of_other_results, undecided_properties,
+    checks, explanation, limits_in_sentences, lines_of_other_results, lost_reductions,
+    undecided_properties,
 };
 use super::text::{STEP_BY_STEP, link, symbol, trace_of};
 use super::world::{total, totals, worst};
@@ -29,6 +30,7 @@ pub(crate) fn of_run(run: &Results, trace: Option<&Path>, damage: Option<Part>) 
         text.push(about.to_string());
         text.push(format!("This run has explored {}.", effort(run)));
     }
+    text.extend(lost_reductions(run).map(|text| format!("In this run, {text}.")));
     text.extend(undecided_properties(run));
     let mut evidence = Vec::new();
     if verdict == Verdict::Verified {

@@ -1,7 +1,7 @@
 //! The result for each property in one world, and the gaps in the search's coverage.
 
 use raftlab_actors::main_properties::SINGLE_STEP_MEMBERSHIP;
-use raftlab_actors::witness::READ_AT_REPLACED_LEADER;
+use raftlab_actors::witness::READ_AFTER_WRITE;
 use raftlab_actors::{Property, Tolerates, UnreachedBound};
 use raftlab_search::SearchResult;
 use raftlab_suites::main_checks::MainCheck;
@@ -47,7 +47,7 @@ fn by_importance(result: &SearchResult, detail: Detail) -> [Vec<&'static Propert
     let is_important = |property: &&Property| {
         let is_about_reads = property
             .witness
-            .is_some_and(|witness| witness.name == READ_AT_REPLACED_LEADER.name);
+            .is_some_and(|witness| witness.name == READ_AFTER_WRITE.name);
         detail == Detail::Verbose
             || !setup.focus.is_empty()
             || MainCheck::of(property).is_some()
@@ -90,6 +90,7 @@ fn property_lines(
     let mut lines = Vec::new();
     for property in important {
         let (mark, outcome) = match result.has_exercised(property) {
+            _ if result.setup.allowed.has(property.name) => ("–", "allowed not to hold"),
             Some(false) => ("–", "not exercised in this world"),
             _ if !result.has_verified(property) => ("…", "not decided in this world"),
             _ if property.is_liveness() => (&*tick, "holds on one fair schedule"),

@@ -1,8 +1,10 @@
 //! The end of the output of `check` and `check run`: what the verdict covers, what to run next, and the verdict itself.
 
+use std::collections::BTreeSet;
+
 use raftlab_actors::FeatureSet;
 use raftlab_common::Verdict;
-use raftlab_common::format::{counted, grouped};
+use raftlab_common::format::{counted, enumerated, grouped};
 use raftlab_search::SearchResult;
 use raftlab_suites::samples::Subject;
 use raftlab_terminal::console::{Console, fit, rerun, wrap_words};
@@ -12,7 +14,7 @@ use super::text::{
     Detail, hints_text, labeled, mark, missing_features, quoted_name, quoted_names, table,
 };
 use super::world::{self, total, worst};
-use super::{changed_core, guided, one_server, premises};
+use super::{allowances, changed_core, guided, one_server, premises};
 use crate::run::{Results, WorldResult};
 
 /// Column in which the text of a result starts, after its mark and its extent.
@@ -32,6 +34,7 @@ pub(crate) fn summary(run: &Results, detail: Detail, console: &Console) -> Strin
     if verdict == Verdict::Verified && !run.main.is_empty() {
         lines.extend(lines_of_other_results(run, &mark(verdict, console)));
     }
+    lines.extend(lost_reductions(run).map(|text| labeled("slower", &text).trim_end().into()));
     lines.extend(undecided_properties(run).map(|text| wrap_words(&text, 0)));
     if verdict == Verdict::Verified {
         lines.extend(lines_of_limits(run, detail));
@@ -90,6 +93,7 @@ fn explanation_of_success(run: &Results) -> String {
     } else {
         " of the named properties"
     };
+    let subject = subject.to_string() + &allowances::exception(run);
     let states = grouped(total(&run.worlds).states);
     let mut sentences = vec![match run.worlds.len() {
         1 => format!("no violation{subject} in any state of this world"),
@@ -114,6 +118,7 @@ fn explanation_of_success(run: &Results) -> String {
             rule.name
         ));
     }
+    sentences.extend(allowances::sentences(run));
     sentences.join(". ")
 }
 
@@ -158,6 +163,18 @@ fn cause_in_coverage(run: &Results) -> Option<String> {
         "no violation, but these bounds do not show what the rule {} is for",
         rule.name
     ))
+}
+
+/// Says in how many worlds a reduction has proved wrong for this core, and why.
+pub(super) fn lost_reductions(run: &Results) -> Option<String> {
+    let mut results = run.searches();
+    results.retain(|result| !result.lost_reductions.is_empty());
+    let reasons: BTreeSet<_> = results
+        .iter()
+        .flat_map(|result| &result.lost_reductions)
+        .collect();
+    let worlds = counted(results.len(), "world");
+    (!results.is_empty()).then(|| format!("{worlds} lost a reduction: {}", enumerated(reasons)))
 }
 
 /// Says in how many worlds a separate search has given up, why there is one, and how to do without it.

@@ -4,13 +4,14 @@ use std::borrow::Borrow;
 use std::path::Path;
 
 use comfy_table::{CellAlignment, presets};
-use raftlab_actors::{Class, FeatureSet, Property};
+use raftlab_actors::{Class, FeatureSet, Property, Weakening};
 use raftlab_common::Verdict;
 use raftlab_common::format::{enumerated, joined};
 use raftlab_common::os::quoted;
 use raftlab_terminal::console::{self, Console, fit, text_width, wrap_list, wrap_words};
+use raftlab_traces::core_files::{self, Code};
 use raftlab_traces::execution::Execution;
-use raftlab_traces::gallery::{self, Code};
+use raftlab_traces::gallery::{self, Counterexample};
 use raftlab_viewer::draw;
 use raftlab_viewer::stream::Stream;
 
@@ -18,6 +19,9 @@ use crate::plan::Hint;
 
 /// Column in which the text of a line starts, after a label such as `search`.
 pub(crate) const TEXT_COLUMN: usize = 8;
+
+/// Maximum number of changed functions that are all named.
+const PLACES_MAX: usize = 8;
 
 /// Text of the link to a counterexample.
 pub(crate) const STEP_BY_STEP: &str = "what went wrong, step by step";
@@ -37,10 +41,11 @@ pub(crate) fn picture(stream: &Stream, console: &Console) -> String {
     draw::colored_text(stream, text_width(), &|line| console.red(line))
 }
 
-/// Draws the execution that violates a property, and lists all that happens in its last step.
+/// Draws the execution that violates a property, perhaps `without` a rule, and lists all that happens in its last step.
 pub(crate) fn counterexample(
     execution: &Execution,
     property: &Property,
+    without: Option<&Counterexample>,
     console: &Console,
 ) -> String {
     let title = match execution.broken_obligation(property) {
@@ -62,14 +67,32 @@ pub(crate) fn counterexample(
         effects.retain(|effect| step.highlights().all(|told| told != *effect));
         last_step.extend(effects.iter().map(|effect| format!("        {effect}\n")));
     }
-    let places = places(&gallery::suspects(execution, property));
+    let places = places(without);
     format!("\n{picture}\n{}{places}", fit(&last_step.concat()))
 }
 
-/// Returns a line for each place in the core that may have the bug.
-pub(crate) fn places(suspects: &[Code]) -> String {
-    let line = |Code { file, line, text }: &Code| format!("look at {file}:{line}  {text}\n");
-    suspects.iter().map(line).collect()
+/// Returns the lines about where the core differs from ours: at the rule that it runs `without`, and in its edits. Of many
+/// edits, each file gets one line.
+pub(crate) fn places(without: Option<&Counterexample>) -> String {
+    let of_rule = without.and_then(|entry| match entry.weakening {
+        Weakening::Rule(rule) => gallery::code(rule),
+        Weakening::HostBug(_) => None,
+    });
+    let edits = core_files::edits();
+    let is_joined = |edit: &Code, next: &Code| edits.len() > PLACES_MAX && edit.file == next.file;
+
+    let line = |places: &[Code]| {
+        let Code { file, line, text } = &places[0];
+        match places.len() - 1 {
+            0 => format!("look at {file}:{line}  {text}\n"),
+            others => format!("look at {file}:{line}  {text}, and {others} more\n"),
+        }
+    };
+    let places = of_rule
+        .as_slice()
+        .chunks(1)
+        .chain(edits.chunk_by(is_joined));
+    places.map(line).collect()
 }
 
 /// Returns the word for a property of this class.

@@ -97,10 +97,14 @@ pub(crate) fn text(
         let lines = search_lines(result, &world.job.method, plan, detail, console);
         text += &fit(&(lines.join("\n") + "\n"));
         let violation = result.violation.iter();
-        text.extend(
-            violation
-                .map(|violation| counterexample(&violation.execution, violation.property, console)),
-        );
+        text.extend(violation.map(|violation| {
+            counterexample(
+                &violation.execution,
+                violation.property,
+                plan.without,
+                console,
+            )
+        }));
     }
     if detail == Detail::Verbose {
         text += &tables(world);

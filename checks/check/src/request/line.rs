@@ -170,6 +170,10 @@ impl Request {
         flags.value("tier", self.start.tier.map(|tier| name_among(TIERS, &tier)));
         flags.value("world", self.start.world);
         flags.value("without", self.start.without.map(|rule| rule.name));
+        flags.value(
+            "allow",
+            self.allowances.iter().map(|allowance| &allowance.slug),
+        );
         flags.plain("allow-incomplete", self.allows_incomplete);
         flags.plain("no-damage-search", self.skips_damage);
         flags.value("property", &self.subject.properties);

@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use raftlab_actors::Property;
+use raftlab_suites::allowances::Allowance;
 use raftlab_suites::catalogue::{LIVENESS, Tier};
 use raftlab_traces::gallery::Counterexample;
 
@@ -22,6 +23,8 @@ pub struct Request {
     pub start: StartArgs,
     /// Properties and bounds.
     pub subject: SubjectArgs,
+    /// `--allow`.
+    pub allowances: Vec<&'static Allowance>,
     /// `--allow-incomplete`.
     pub allows_incomplete: bool,
     /// `--no-damage-search`.
@@ -76,6 +79,7 @@ impl Request {
         let request = match cli.command.clone() {
             None => Request {
                 task: Task::Plain,
+                allowances: cli.allow.allowances.clone(),
                 skips_damage: cli.no_damage_search,
                 threads: cli.threads.count,
                 ..Request::default()
@@ -83,6 +87,7 @@ impl Request {
             Some(Command::Run(args)) => Request {
                 start: args.start,
                 subject: args.subject,
+                allowances: args.allow.allowances,
                 allows_incomplete: args.allow_incomplete,
                 skips_damage: args.no_damage_search,
                 is_random: args.random.random,

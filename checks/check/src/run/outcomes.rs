@@ -7,6 +7,7 @@ use raftlab_ask::{Answer, Question};
 use raftlab_common::{Failure, Verdict};
 use raftlab_guided::{Covered, Found};
 use raftlab_search::{Engine, SearchResult};
+use raftlab_suites::allowances::need_of;
 use raftlab_suites::catalogue::Suite;
 use raftlab_suites::experiment::Experiment;
 use raftlab_suites::main_checks::MainCheck;
@@ -50,6 +51,8 @@ pub struct MainResult {
     pub refuted_in: Bounds,
     /// Property that fails without the rule, and after how many steps. `None` if none was found to fail.
     pub failure: Option<(&'static str, usize)>,
+    /// True if the property is allowed not to hold.
+    pub is_allowed: bool,
     /// VACUOUS if the property holds even without its rule, because it then proves nothing about that rule.
     pub verdict: Verdict,
 }
@@ -131,6 +134,7 @@ impl MainResult {
         engine: Engine,
         refutation: &SearchResult,
     ) -> MainResult {
+        let allowed = &world.setup.allowed;
         let violation = refutation.violation.as_ref();
         let failure = violation
             .filter(|_| check.is_violated_in(refutation))
@@ -138,7 +142,11 @@ impl MainResult {
         let verdict = if failure.is_some() {
             Verdict::Verified
         } else if violation.is_some() || refutation.is_complete() {
-            Verdict::Vacuous
+            if allowed.excuses(need_of(check.rule)) {
+                Verdict::Verified
+            } else {
+                Verdict::Vacuous
+            }
         } else {
             Verdict::Incomplete
         };
@@ -149,6 +157,7 @@ impl MainResult {
             engine,
             refuted_in: refutation.setup.bounds.clone(),
             failure,
+            is_allowed: allowed.has(check.property.name),
             verdict,
         }
     }

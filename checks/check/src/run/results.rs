@@ -139,13 +139,11 @@ impl<'p> Results<'p> {
         self.plan.without.filter(|_| !is_noticed)
     }
 
-    /// Returns whether a world was stopped by the limit on states, and nothing worse has happened.
-    pub fn has_only_outgrown_the_state_limit(&self) -> bool {
+    /// Returns whether the limit on states has stopped a world that would come to an end.
+    pub fn has_outgrown_the_state_limit(&self) -> bool {
         let results = self.searches();
         let is_too_large = |result: &&SearchResult| result.report.limit == Some(Limit::States);
-        self.verdict() == Verdict::Incomplete
-            && results.iter().any(is_too_large)
-            && !results.iter().any(|result| result.is_endless)
+        results.iter().any(is_too_large) && !results.iter().any(|result| result.is_endless)
     }
 
     /// Returns the searches of the worlds that have not failed.

@@ -8,6 +8,7 @@ use raftlab_actors::Setup;
 use raftlab_common::{Failure, Verdict, exit};
 use raftlab_guided::Guided;
 use raftlab_search::{Cancellation, Method, SearchResult, catching_panics, search};
+use raftlab_suites::allowances::need_of;
 use raftlab_suites::second_opinion::SecondOpinion;
 use rayon::ThreadPoolBuilder;
 use rayon::prelude::*;
@@ -102,6 +103,7 @@ impl Runner<'_> {
     }
 
     fn carry_out<'p>(&self, job: &'p Job) -> Result<Outcome<'p>, Failure> {
+        let allowed = &self.plan.allowed;
         Ok(match job {
             Job::World(job) => Outcome::World(self.explore(job)?.into()),
             Job::Guided(job) => Outcome::Guided(self.sample(job)?.into()),
@@ -113,11 +115,11 @@ impl Runner<'_> {
             }
             Job::OneServer(check, without, method) => {
                 self.tell(Activity::OneServer(*check));
-                Outcome::Server(check.run(*without, &self.stoppable(method)))
+                Outcome::Server(check.run(*without, allowed, &self.stoppable(method)))
             }
             Job::SecondOpinion(main, method) => {
                 self.tell(Activity::SecondOpinion);
-                Outcome::SecondOpinion(SecondOpinion::run(main, &self.stoppable(method))?)
+                Outcome::SecondOpinion(SecondOpinion::run(main, allowed, &self.stoppable(method))?)
             }
         })
     }
@@ -177,8 +179,22 @@ impl Runner<'_> {
         if let Some(first) = first {
             self.tell(Activity::Shrinking);
             result.found = Some(search.shrink(first, &|_| true)?);
-        } else if let Some(sample) = job.sample {
-            result.without_rule = sample.refute(search.method)?;
+        } else if let Some(sample) = job.sample.filter(|_| result.covered.stopped_by.is_none()) {
+            let allowed = &self.plan.allowed;
+            result
+                .covered
+                .unreached
+                .retain(|witness| !allowed.excuses(witness.name));
+            result.without_rule = match sample.refute(search.method)? {
+                Verdict::Vacuous
+                    if sample
+                        .rule
+                        .is_some_and(|rule| allowed.excuses(need_of(rule))) =>
+                {
+                    Verdict::Verified
+                }
+                verdict => verdict,
+            };
         }
         Ok(result)
     }
@@ -212,7 +228,11 @@ impl Runner<'_> {
 
     fn search(&self, name: &str, setup: &Setup, method: &Method) -> Result<SearchResult, Failure> {
         let watch = |progress: &_| self.tell(Activity::Exploring(name, progress));
-        search(name, setup.clone(), &self.stoppable(method), &watch)
+        let setup = Setup {
+            allowed: self.plan.allowed.clone(),
+            ..setup.clone()
+        };
+        search(name, setup, &self.stoppable(method), &watch)
     }
 
     fn tell(&self, activity: Activity) {
@@ -230,6 +250,7 @@ impl Runner<'_> {
 
     fn stoppable_guided(&self, search: &Guided) -> Guided {
         Guided {
+            allowed: self.plan.allowed.clone(),
             method: self.stoppable(&search.method),
             ..search.clone()
         }

@@ -113,8 +113,12 @@ impl Reaction<'_> {
                     crashed: Some(&crashed),
                     ..CoreStep::new(None, Time(0), raft, effects)
                 };
-                self.violation =
-                    property::broken_interface(&actor.step_properties, &step, &mut self.checking);
+                self.violation = property::broken_interface(
+                    &actor.step_properties,
+                    &actor.allowed,
+                    &step,
+                    &mut self.checking,
+                );
                 started_timers.clone_from(&effects.restart);
             });
 

@@ -288,6 +288,7 @@ impl<'a> Reaction<'a> {
                     let step = CoreStep::new(Some((before, input)), now, raft, effects);
                     self.violation = property::broken_interface(
                         &actor.step_properties,
+                        &actor.allowed,
                         &step,
                         &mut self.checking,
                     );

@@ -4,6 +4,7 @@ use raftlab_core::{Driver, Durable, Raft};
 use raftlab_proof::{ProofObligation, Transition};
 
 use super::{CheckResult, CoreStep};
+use crate::allowed::Allowed;
 use crate::server::Observed;
 
 /// Checks a proof obligation that needs only the states before and after a step.
@@ -25,9 +26,12 @@ pub fn obeys_all(step: &CoreStep) -> CheckResult {
     }
 }
 
-/// Returns the name of the first proof obligation that a step of the core breaks.
-pub(super) fn broken_obligation(step: &CoreStep) -> Option<&'static str> {
-    Some(transition(step)?.broken().next()?.name)
+/// Returns the first proof obligation that a step of the core breaks, and is not `allowed` to: its name, and what is wrong.
+pub(super) fn unexcused(step: &CoreStep, allowed: &Allowed) -> Option<(&'static str, String)> {
+    let step = transition(step)?;
+    let mut broken = step.broken();
+    let obligation = broken.find(|obligation| !allowed.excuses(obligation.name))?;
+    Some((obligation.name, breach(&step, obligation)))
 }
 
 /// Returns a step as the proof sees it, or `None` for a start that follows no known crash.
@@ -64,13 +68,15 @@ pub fn restart_meets_obligations(before: &Raft, after: &Raft) -> CheckResult {
 }
 
 fn meets_obligations(step: &Transition) -> CheckResult {
-    let Some(obligation) = step.broken().next() else {
-        return Ok(());
-    };
-    Err(format!(
+    let first = step.broken().next();
+    first.map_or(Ok(()), |obligation| Err(breach(step, obligation)))
+}
+
+fn breach(step: &Transition, obligation: &ProofObligation) -> String {
+    format!(
         "{}. That breaks the proof obligation “{}”: {}",
         step.describe(),
         obligation.name,
         obligation.statement.trim_end_matches('.')
-    ))
+    )
 }

@@ -3,8 +3,8 @@
 //! A read needs an id that is not in use, so the sampler's host draws it.
 
 use raftlab_core::{
-    Answer, Index, Input, LeaseState, Raft, ReadAt, ReadId, Reads, Role, Round, ServerId, Span,
-    Timer,
+    Answer, Index, Input, LeaseState, Payload, Raft, ReadAt, ReadId, Reads, Role, Round, ServerId,
+    Span, Timer,
 };
 
 use super::core_step::CoreStep;
@@ -104,6 +104,11 @@ pub(super) fn awaits(leader: &Raft, peer: ServerId, answered: Round) -> bool {
 // Witnesses.
 
 pub(crate) const READ_ANSWERED: &Witness = &step("a read was answered", answered);
+pub const READ_AFTER_WRITE: &Witness =
+    &step("a read was answered after a write", |before, after| {
+        let mut applied = after.ghosts.applied.iter();
+        answered(before, after) && applied.any(|entry| matches!(entry.payload, Payload::Command(_)))
+    });
 pub const READ_AFTER_ROUND: &Witness = &step(
     "a read was answered after a heartbeat round",
     |before, after| {

@@ -37,7 +37,12 @@ pub(crate) fn log_matching(first: Observed, second: Observed) -> CheckResult {
     };
 
     let holder = |server: Observed| {
-        if entry.id.index <= server.raft.log().base().index {
+        // A faulty snapshot can hold more entries than its last index says.
+        let in_snapshot = server
+            .entries()
+            .len()
+            .saturating_sub(server.raft.log().entries().len());
+        if entry.id.index.0 <= in_snapshot as u64 {
             format!("the snapshot of {}", server.id())
         } else {
             server.id().to_string()

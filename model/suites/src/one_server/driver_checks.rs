@@ -13,9 +13,9 @@ use raftlab_core::{
 
 use super::{Broken, ELECTION};
 
-const SNAPSHOTS_WHEN_DUE: &str = "snapshots-when-due";
-const CHUNKS_CONTINUE: &str = "chunks-continue";
-const FOLLOWERS_ARE_TRACKED: &str = "followers-are-tracked";
+pub(super) const SNAPSHOTS_WHEN_DUE: &str = "snapshots-when-due";
+pub(super) const CHUNKS_CONTINUE: &str = "chunks-continue";
+pub(super) const FOLLOWERS_ARE_TRACKED: &str = "followers-are-tracked";
 
 /// Numbers of election timeouts without a message, and without progress, after which a follower is surely stalled.
 const SILENT_AFTER: u64 = 2;

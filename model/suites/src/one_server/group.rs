@@ -16,7 +16,7 @@ use super::host::Host;
 use super::violation::contents;
 use super::{Broken, Event, ME, survives_saving};
 
-const NAME: &str = "driver-loses-nothing";
+pub(super) const NAME: &str = "driver-loses-nothing";
 
 /// The effects that the core has produced, or those that the host has got.
 #[derive(Default)]

@@ -9,7 +9,7 @@ use std::convert::Infallible;
 use std::sync::Arc;
 
 use raftlab_actors::{
-    CheckResult, Class, CoreStep, DERIVED_STATE, NO_PANIC, Observed, Property, Server,
+    Allowed, CheckResult, Class, CoreStep, DERIVED_STATE, NO_PANIC, Observed, Property, Server,
 };
 use raftlab_core::{
     Answer, Apply, Batch, Body, Chunk, Config, DiskIo, Driver, Durable, Effects, Entry, Index,
@@ -54,15 +54,16 @@ impl Broken {
 /// the server fails at it.
 type Premise = (&'static str, &'static str);
 
-const WRITES_MATCH_STATE: &str = "writes-match-state";
-const EFFECTS_WAIT_FOR_DISK: &str = "effects-wait-for-disk";
-const APPLY_IN_ORDER: &str = "apply-in-order";
+pub(super) const WRITES_MATCH_STATE: &str = "writes-match-state";
+pub(super) const EFFECTS_WAIT_FOR_DISK: &str = "effects-wait-for-disk";
+pub(super) const APPLY_IN_ORDER: &str = "apply-in-order";
+pub(super) const LEADER_CAN_CRASH: &str = "leader-can-crash";
 
-const DISK_SURVIVES_SAVING: Premise = (
+pub(super) const DISK_SURVIVES_SAVING: Premise = (
     "disk-survives-saving",
     "what the server has stored differs after it is serialized and read back. It should be the same",
 );
-const FEATURES_KEEP_SETTINGS: Premise = (
+pub(super) const FEATURES_KEEP_SETTINGS: Premise = (
     "settings-are-kept",
     "`Config::with` changes more than the features of the server. It should keep the limits and the members",
 );
@@ -70,12 +71,12 @@ const LIMITS_KEEP_SETTINGS: Premise = (
     "settings-are-kept",
     "`Config::with_limits` changes more than the limits of the server. It should keep the features and the members",
 );
-const WRITES_CANNOT_TEAR: Premise = (
+pub(super) const WRITES_CANNOT_TEAR: Premise = (
     "writes-cannot-tear",
     "the server writes several records, between which a crash could leave an invalid log. It should write its term and \
      vote first, and then at most one record of its log",
 );
-const CHUNKS_ARE_PASSED_ON: Premise = (
+pub(super) const CHUNKS_ARE_PASSED_ON: Premise = (
     "chunks-are-passed-on",
     "a chunk of a snapshot, or the report of its end, is changed between the core and its host. It should arrive as it was",
 );
@@ -110,7 +111,8 @@ pub struct Host {
     now: Time,
     /// `None` if only the obligations and the fields are checked.
     records: Option<Records>,
-    /// Everything that the last event has broken.
+    allowed: Allowed,
+    /// Everything that the last event has broken, and is not allowed to.
     pub broken: Vec<Broken>,
 }
 
@@ -214,6 +216,7 @@ impl Host {
             applied: options.applied,
             now,
             records,
+            allowed: Allowed::default(),
             broken,
         };
 
@@ -287,10 +290,18 @@ impl Host {
 
     /// Returns a new server that is checked as this one is, but has other settings.
     pub(super) fn with_config(&self, config: Config) -> Host {
-        match self.records {
+        let host = match self.records {
             Some(_) => Host::with_all_properties(&config.into(), self.options),
             None => Host::new(&config.into()),
-        }
+        };
+        host.allowing(&self.allowed)
+    }
+
+    /// Returns this server without what it is `allowed` to break, now and from now on.
+    pub(super) fn allowing(mut self, allowed: &Allowed) -> Host {
+        self.broken.retain(|broken| !allowed.excuses(broken.name));
+        self.allowed = allowed.clone();
+        self
     }
 
     /// Returns the server after an event, as [`Host::after`] does. A panic leaves it as it was, and counts as broken.
@@ -305,6 +316,10 @@ impl Host {
     /// Returns the server after an event, with the checks that the event has failed in its field `broken`. Returns
     /// `None` if the event is impossible or leaves the server as it is.
     pub(super) fn after(&self, event: &Event) -> Option<Host> {
+        Some(self.checked_after(event)?.allowing(&self.allowed))
+    }
+
+    fn checked_after(&self, event: &Event) -> Option<Host> {
         let mut next = Host {
             broken: Vec::new(),
             ..self.clone()
@@ -507,7 +522,7 @@ impl Host {
             } else {
                 self.raft()
             };
-            next.record("leader-can-crash", next.check_crash_of(leader));
+            next.record(LEADER_CAN_CRASH, next.check_crash_of(leader));
         }
 
         // If all properties are checked, finish with those that compare the server before and after the step.
@@ -802,7 +817,8 @@ impl Host {
         let uncompacted = with_writes(&self.disk, self.pending().filter(is_no_compaction));
         let (restarted, _) = Raft::recover(self.config.clone(), (*self.disk).clone());
         let crash = Transition::crash_before_compaction(leader, &uncompacted, &restarted);
-        match crash.broken().next() {
+        let mut broken = crash.broken();
+        match broken.find(|obligation| !self.allowed.excuses(obligation.name)) {
             Some(obligation) => Err(format!(
                 "{} acts as leader on writes that are not on its disk yet. If it crashed now and lost them, it would break this rule: {}",
                 leader.id(),

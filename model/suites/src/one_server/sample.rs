@@ -22,7 +22,7 @@ mod traits;
 use std::fmt;
 use std::sync::Arc;
 
-use raftlab_actors::MessageKinds;
+use raftlab_actors::{Allowed, MessageKinds};
 use raftlab_common::format::grouped;
 use raftlab_common::random::Rng;
 use raftlab_core::{
@@ -55,8 +55,8 @@ const RETRY_STEPS: u64 = 8_000;
 const STEPS_PER_BURST: u64 = 3_125;
 
 /// Situations that a campaign with single events, and one with bursts, must reach.
-const WITNESS: &str = "a leader with a snapshot commits a membership change";
-const BURSTS_WITNESS: &str = "the longest burst is committed";
+pub(super) const WITNESS: &str = "a leader with a snapshot commits a membership change";
+pub(super) const BURSTS_WITNESS: &str = "the longest burst is committed";
 
 /// A lease whose promise outlasts any election timeout, and so decides when a follower may vote again.
 pub const LONG_LEASE: Lease = Lease {
@@ -153,6 +153,7 @@ impl Campaign {
     pub(super) fn run(
         self,
         without: Option<Rule>,
+        allowed: &Allowed,
         must_stop: MustStop,
         drawn: &mut MessageKinds,
     ) -> (u64, Ending) {
@@ -161,9 +162,12 @@ impl Campaign {
                 drawn.insert(message.body.name());
             }
         };
-        let (steps, ending) = self.explore(without, DEPTH_MAX, must_stop, &mut note);
-        let Ending::Steps(mut best) = ending else {
-            return (steps, ending);
+        let start = |campaign: Campaign| campaign.start(without).allowing(allowed);
+        let (steps, ending) = self.explore(start(self), DEPTH_MAX, must_stop, &mut note);
+        let mut best = match ending {
+            Ending::Steps(violation) => violation,
+            Ending::Missed(witness) if allowed.excuses(witness) => return (steps, Ending::Passed),
+            _ => return (steps, ending),
         };
 
         // Removing events does not make a violation simple if it has come about in a roundabout way. So short campaigns
@@ -179,7 +183,7 @@ impl Campaign {
                 ..*campaign
             };
             if let (_, Ending::Steps(other)) =
-                retry.explore(without, best.length(), must_stop, &mut |_, _| {})
+                retry.explore(start(retry), best.length(), must_stop, &mut |_, _| {})
                 && other.broken()[0].name == name
                 && other.complexity() < best.complexity()
             {
@@ -197,7 +201,12 @@ impl Campaign {
             }
         };
         if self.variant != Variant::Bursts {
-            self.explore(None, DEPTH_MAX, &|taken| taken >= steps, &mut observe);
+            self.explore(
+                self.start(None),
+                DEPTH_MAX,
+                &|taken| taken >= steps,
+                &mut observe,
+            );
         }
     }
 
@@ -210,21 +219,20 @@ impl Campaign {
         }
     }
 
-    /// Takes walks from states that are at most `depth_max` events away from the start, until one finds a violation.
-    /// Returns the number of steps taken, and the outcome. `without` is a rule of the core to disable.
+    /// Takes walks from states that are at most `depth_max` events away from the `start`, until one finds a violation.
+    /// Returns the number of steps taken, and the outcome.
     ///
     /// Each short random walk starts from a state in the archive. A state is archived if it has a new combination of
     /// traits, which are coarse facts about the server's role, log, disk and so on. So a rare situation is explored as
     /// much as a common one.
     fn explore(
         self,
-        without: Option<Rule>,
+        start: Host,
         depth_max: usize,
         must_stop: MustStop,
         observer: &mut dyn FnMut(&Host, &Event),
     ) -> (u64, Ending) {
         // Starting the server is checked too, so there can be a violation without any event.
-        let start = self.start(without);
         if let Some(violation) = StepsViolation::replay(start.clone(), &[]) {
             return (0, Ending::Steps(violation.into()));
         }

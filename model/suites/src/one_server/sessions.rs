@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 use std::num::NonZeroUsize;
 
+use raftlab_actors::Allowed;
 use raftlab_common::format::counted;
 use raftlab_common::random::Rng;
 use raftlab_common::shrink::shrink;
@@ -92,7 +93,7 @@ struct Clients {
 }
 
 /// Runs all walks. Returns the number of entries that were applied, and the ending.
-pub(super) fn run(must_stop: MustStop) -> (u64, Ending) {
+pub(super) fn run(allowed: &Allowed, must_stop: MustStop) -> (u64, Ending) {
     let mut count = 0;
     for number in 0..WALKS {
         if must_stop(count) {
@@ -111,6 +112,9 @@ pub(super) fn run(must_stop: MustStop) -> (u64, Ending) {
             let step = clients.next_step(&table, Index(entry * clients.traffic.distance));
             steps.push(step);
             if let Err(broken) = table.apply(step) {
+                if allowed.excuses(broken.name) {
+                    break;
+                }
                 return (
                     count,
                     Ending::Case(violation(table.sessions_max, steps, broken)),

@@ -9,7 +9,6 @@ use raftlab_core::{
     Write,
 };
 use raftlab_traces::explain::{Weight, describe, explain};
-use raftlab_traces::gallery::{Code, suspects_of_input, suspects_of_property, suspects_of_restart};
 use raftlab_traces::stream::{Origin, fields, informative, members, recent_state};
 use raftlab_viewer::stream::{self, EntryKind, Meaning, ServerState, Stream};
 
@@ -108,22 +107,6 @@ impl StepsViolation {
             initial: state(&self.start),
             events: events.collect(),
             ..Stream::default()
-        }
-    }
-
-    /// Returns the places in the core at which to look for the cause.
-    pub fn suspects(&self) -> Vec<Code> {
-        let broken = self.broken()[0].name;
-        let Some((event, is)) = self.steps.last() else {
-            return suspects_of_property(broken);
-        };
-        let mut was = self.before(self.steps.len() - 1).clone();
-        match was.input_of(event) {
-            Some(input) => suspects_of_input(broken, was.raft(), &input, is.raft()),
-            None if matches!(event, Event::Crash { .. } | Event::RestartWith(_)) => {
-                suspects_of_restart(broken)
-            }
-            None => suspects_of_property(broken),
         }
     }
 

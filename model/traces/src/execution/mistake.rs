@@ -6,8 +6,8 @@
 use std::collections::BTreeSet;
 
 use raftlab_actors::{
-    Action, Class, Event, Fault, Property, RaftModel, Server, Setup, State, StepOutput, Tick,
-    Weakening,
+    Action, Allowed, Check, Class, Event, Fault, Property, RaftModel, Server, Setup, State,
+    StepOutput, Tick, Weakening,
 };
 use raftlab_core::{Body, Index, Message, Role};
 
@@ -16,13 +16,19 @@ use crate::explain::Weight;
 use crate::gallery;
 
 impl Execution {
-    /// Marks each step that breaks an internal invariant of the world `setup`, in which this execution takes place.
-    pub fn mark_broken_invariants(&mut self, setup: &Setup) {
+    /// Marks each step that breaks an internal invariant of the world `setup`, in which this execution takes place, and
+    /// violates a `property`. With a disabled rule, the steps have better marks already, and a question has no wrong step.
+    pub fn mark_broken_invariants(&mut self, setup: &Setup, property: &Property) {
+        if setup.weakening.is_some() || matches!(property.check, Check::Never(_)) {
+            return;
+        }
         let is_invariant = |property: &&Property| property.class == Class::Invariant;
         let with_all_properties = Setup::new(setup.bounds.clone());
         let invariants: Vec<_> = with_all_properties.judged().filter(is_invariant).collect();
         let strict = RaftModel::new(Setup {
             focus: invariants.clone(),
+            allowed: Allowed::default(),
+            unreduced: true,
             ..setup.clone()
         });
 
@@ -35,7 +41,13 @@ impl Execution {
             let mistake = invariants.iter().find_map(|invariant| {
                 invariant.holds(&before.servers()).ok()?;
                 let why = invariant.holds(&after.servers()).err()?;
-                Some(format!("This step breaks an internal invariant: {why}."))
+                // The ending says what is wrong with the last step.
+                let is_ending = index + 1 == self.steps.len() && invariant.name == property.name;
+                Some(if is_ending {
+                    "This step breaks an internal invariant.".into()
+                } else {
+                    format!("This step breaks an internal invariant: {why}.")
+                })
             });
             self.steps[index].mistake = mistake;
         }

@@ -1,6 +1,6 @@
 //! Takes the steps of a trace on the core, which may have changed since the trace was written.
 
-use raftlab_actors::{Class, RaftModel};
+use raftlab_actors::RaftModel;
 use raftlab_common::suggest;
 
 use super::{MISTAKE, REMARK, Recorded, Trace, TraceError, columns};
@@ -54,10 +54,8 @@ impl Trace {
             }
         };
 
-        // With all rules on, only an edit of the core can break a guarantee.
-        let breaks_guarantee = violated.is_some_and(|property| property.class == Class::Guarantee);
-        if outcome == Outcome::Reproduced && breaks_guarantee && model.setup().weakening.is_none() {
-            execution.mark_broken_invariants(model.setup());
+        if let Some(property) = violated.filter(|_| outcome == Outcome::Reproduced) {
+            execution.mark_broken_invariants(model.setup(), property);
         }
         self.mark_as_written(&mut execution);
         self.add_remarks(&mut execution);

@@ -125,11 +125,11 @@ fn recorded(rule: &str) -> Stream {
 }
 
 #[test]
-fn a_decision_against_a_rule_names_its_section_and_its_function() {
-    for (rule, section, function) in [
-        ("commit-own-term", "(§5.4.2)", "fn advance_commit"),
-        ("up-to-date-log", "(§5.4.1)", "fn is_candidate_up_to_date"),
-        ("one-vote-per-term", "(§5.2)", "fn handle_request_vote"),
+fn a_decision_against_a_rule_names_its_section() {
+    for (rule, section) in [
+        ("commit-own-term", "(§5.4.2)"),
+        ("up-to-date-log", "(§5.4.1)"),
+        ("one-vote-per-term", "(§5.2)"),
     ] {
         let trace = Trace::parse(gallery::named(rule).expect(rule).trace).expect(rule);
         let execution = trace.replay().expect(rule);
@@ -138,11 +138,6 @@ fn a_decision_against_a_rule_names_its_section_and_its_function() {
         let is_objection = |why: &&String| why.contains(", although ") || why.contains(", but ");
         let against = reasons.find(is_objection).expect(rule);
         assert!(against.ends_with(section), "{against}");
-
-        let property = raftlab_actors::Property::named(gallery::named(rule).expect(rule).property)
-            .expect(rule);
-        let suspects = gallery::suspects(&execution, property);
-        assert!(suspects.iter().any(|code| code.text == function), "{rule}");
     }
 }
 

@@ -76,6 +76,7 @@ pub fn colored_text(stream: &Stream, width: usize, red: Red) -> String {
     if !is_alone {
         lines.extend(wrap(KEY, width));
     }
+    let after_key = lines.len();
     let names = stream.servers.iter().map(String::as_str);
     lines.push(format!(" step  {}", columns.line("event", names)));
     for row in &rows {
@@ -101,6 +102,9 @@ pub fn colored_text(stream: &Stream, width: usize, red: Red) -> String {
         let ending_width = width.saturating_sub(head.chars().count());
         let violation = hanging(head, &wrap(&ending, ending_width));
         lines.extend(violation.iter().map(|line| red(line)));
+    }
+    if let Some(key) = further_key(&lines).filter(|_| !is_alone) {
+        lines.splice(after_key..after_key, wrap(&key, width));
     }
     lines
         .iter()
@@ -231,8 +235,24 @@ fn final_logs(names: &[String], servers: &[&ServerState], width: usize) -> Vec<S
     for ((name, server), log) in names.iter().zip(servers).zip(logs) {
         let line = format!("{name}  {log:longest$}  commit={}", server.commit);
         lines.extend(wrap(&line, width));
+        if let Some(contents) = &server.snapshot_contents {
+            let line = format!("its snapshot {contents}");
+            lines.extend(hanging("    ", &wrap(&line, width.saturating_sub(4))));
+        }
     }
     lines
+}
+
+/// Returns the key to the notation that only some executions need, as far as these `lines` use it.
+fn further_key(lines: &[String]) -> Option<String> {
+    let mut items = Vec::new();
+    for (sign, item) in [
+        (" | n", "{n1 | n2}: voters | learners"),
+        (":?", "2@1:?: damaged in a snapshot"),
+    ] {
+        items.extend(lines.iter().any(|line| line.contains(sign)).then_some(item));
+    }
+    (!items.is_empty()).then(|| format!("       {}", items.join(" · ")))
 }
 
 /// Describes a server, without empty parts: `F 1 vote=n2 [1@1] commit=1`.

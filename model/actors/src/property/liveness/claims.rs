@@ -75,6 +75,20 @@ impl Property {
         matches!(self.check, Check::Liveness(schedule) if schedule.goal.is_none())
     }
 
+    /// Returns whether this property only demands that the cluster serves after all faults have stopped.
+    pub fn demands_service_without_faults(&self) -> bool {
+        let Check::Liveness(Schedule {
+            phases: [.., last],
+            goal: None,
+        }) = self.check
+        else {
+            return false;
+        };
+        let has_faults =
+            last.faults != Faults::NONE || last.hasty.is_some() || self.drawn_faults().is_some();
+        last.length == Length::UntilServed && !has_faults
+    }
+
     /// Returns the faults that were drawn for this property, or `None` if it is not one that takes any.
     pub fn drawn_faults(&self) -> Option<Faults> {
         let takes_faults = [SERVES_DESPITE_FAULTS.name, LEADER_STAYS.name].contains(&self.name);

@@ -1,0 +1,66 @@
+//! The output about `--allow`: what a verdict leaves out, and the command that allows what a run has seen broken.
+
+use raftlab_common::format::{counted, enumerated};
+use raftlab_suites::allowances::Allowance;
+use raftlab_terminal::console::{labeled_command, wrap_words};
+use serde_json::{Value, json};
+
+use crate::request::Request;
+use crate::run::Results;
+
+/// Returns the sentences about what was allowed. There are none if nothing was.
+pub(crate) fn sentences(run: &Results) -> Vec<String> {
+    let allowances = &run.plan.request.allowances;
+    if allowances.is_empty() {
+        return Vec::new();
+    }
+
+    let mut sentences = vec![
+        format!("Allowed: {}", slugs(allowances)),
+        "Only bounded searches support this result: a rare bug may hide behind an allowance".into(),
+    ];
+    if allowances.iter().any(|allowance| allowance.is_obligation()) {
+        sentences.push("Our proof does not cover this core".into());
+    }
+    let mut needless = allowances.clone();
+    needless.retain(|allowance| !run.plan.has_seen_broken(allowance));
+    if !needless.is_empty() {
+        sentences.push(format!("Not needed in this run: {}", slugs(&needless)));
+    }
+    sentences
+}
+
+/// Returns the words that keep a verdict from being a bare VERIFIED. They follow "no violation".
+pub(super) fn exception(run: &Results) -> String {
+    match run.plan.request.allowances.len() {
+        0 => String::new(),
+        count => format!(", except for {},", counted(count, "allowed deviation")),
+    }
+}
+
+/// Returns the field `allowed` of the JSON report.
+pub(crate) fn json(run: &Results) -> Value {
+    let describe = |allowance: &&Allowance| {
+        json!({
+            "name": allowance.slug,
+            "is_obligation": allowance.is_obligation(),
+            "was_needed": run.plan.has_seen_broken(allowance),
+        })
+    };
+    run.plan.request.allowances.iter().map(describe).collect()
+}
+
+/// Returns the text that offers a `request`, which allows all that was seen broken.
+pub(crate) fn offer(request: &Request) -> String {
+    let advice = "No damage was found. This command allows all that was broken or never reached. Allow only what you have \
+                  meant to change: anything else may be a rare bug. `check list properties` explains the names.";
+    format!(
+        "{}\n{}",
+        wrap_words(advice, 0),
+        labeled_command("allow", &request.to_string())
+    )
+}
+
+fn slugs(allowances: &[&Allowance]) -> String {
+    enumerated(allowances.iter().map(|allowance| &allowance.slug))
+}

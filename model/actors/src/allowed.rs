@@ -1,0 +1,67 @@
+//! Deviations from today's design that a user has meant, as with `allow` for a lint.
+
+use std::collections::BTreeSet;
+use std::fmt;
+use std::hash::{Hash, Hasher};
+use std::sync::{Arc, PoisonError, RwLock};
+
+/// Names of the internal invariants, proof obligations, liveness properties and witnesses that may be broken or missed.
+///
+/// A search still checks them, but goes on. All copies share one record of what was found broken, allowed or not.
+#[derive(Clone, Default)]
+pub struct Allowed {
+    names: Arc<BTreeSet<&'static str>>,
+    broken: Arc<RwLock<BTreeSet<&'static str>>>,
+}
+
+impl Allowed {
+    /// Returns a copy that allows exactly these `names`, and has the same record.
+    #[must_use]
+    pub fn only(&self, names: impl IntoIterator<Item = &'static str>) -> Allowed {
+        Allowed {
+            names: Arc::new(names.into_iter().collect()),
+            broken: Arc::clone(&self.broken),
+        }
+    }
+
+    /// Returns whether this name is allowed.
+    pub fn has(&self, name: &str) -> bool {
+        self.names.contains(name)
+    }
+
+    /// Records that what has this name is broken or missed. Returns whether that is allowed.
+    pub fn excuses(&self, name: &'static str) -> bool {
+        if !self.was_broken(name) {
+            let mut broken = self.broken.write().unwrap_or_else(PoisonError::into_inner);
+            broken.insert(name);
+        }
+        self.has(name)
+    }
+
+    /// Returns whether some search has found what has this name to be broken or missed.
+    pub fn was_broken(&self, name: &str) -> bool {
+        let broken = self.broken.read().unwrap_or_else(PoisonError::into_inner);
+        broken.contains(name)
+    }
+}
+
+/// Only the names are compared, hashed and printed. The record changes no result.
+impl PartialEq for Allowed {
+    fn eq(&self, other: &Allowed) -> bool {
+        self.names == other.names
+    }
+}
+
+impl Eq for Allowed {}
+
+impl Hash for Allowed {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        self.names.hash(state);
+    }
+}
+
+impl fmt::Debug for Allowed {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.names.fmt(f)
+    }
+}

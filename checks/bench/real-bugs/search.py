@@ -27,6 +27,9 @@ MISSED_RULES_MAX = 3
 # Highest median of the steps of an example, divided by those of the gallery's shortest trace.
 STEPS_RATIO_MAX = 1.3
 
+# Rules without which a cluster is stuck only under a steady load, or with a fast clock.
+BEYOND_LASTING_FAULTS = ["compaction-waits-for-transfer", "refusal-keeps-timer"]
+
 # Each of these can happen, but only in a world or after a path that few searches try.
 QUESTIONS = [
     "(a.lastTerm > b.lastTerm || a.lastTerm == b.lastTerm && a.lastIndex >= b.lastIndex)"
@@ -87,11 +90,23 @@ def report_of(check, arguments, name, seed, plant=""):
     return json.loads(result.stdout)
 
 
-def search_all(check, cases, seed, budget=100):
-    """Searches for a broken guarantee in each case. Each search has one thread, so its seconds are CPU seconds."""
+def require_drawn(check: Path, trace: str, plant: str) -> None:
+    """Exits unless the drawing of a trace has each entry that its ending names, so that what differs is not drawn alike."""
+    environment = {**os.environ, "PLANT": plant, "COLUMNS": "300"}
+    text = subprocess.run([check, "replay", trace], env=environment, capture_output=True, text=True, check=True).stdout
+    drawing, ending = text.rsplit("✗", 1)
+    entry = re.compile(r"(?<![\w@])\d+@\d+(?::(?:\{.*?\}|[\w=?]+))?")
+    # An entry can be named without its content.
+    drawn = {name for whole in entry.findall(drawing) for name in (whole, whole.split(":")[0])}
+    if missing := set(entry.findall(ending)) - drawn - {"0@0"}:
+        sys.exit(f"{trace}: the ending names {', '.join(sorted(missing))}, but the drawing does not")
+
+
+def search_all(check, cases, seed, budget=100, goal="guarantees"):
+    """Searches for a violation of the `goal` in each case. Each search has one thread, so its seconds are CPU seconds."""
 
     def search(case):
-        arguments = ["run", "--random", "--property", "guarantees", "--threads", "1", "--budget", str(budget)]
+        arguments = ["run", "--random", "--property", goal, "--no-damage-search", "--threads", "1", "--budget", str(budget)]
         if not case.is_planted:
             arguments += ["--without", case.name]
         result = report_of(check, arguments, case.name, seed, case.name if case.is_planted else "")["random"]
@@ -100,6 +115,7 @@ def search_all(check, cases, seed, budget=100):
         if violation := result.get("violation"):
             shutil.copy(violation["trace"], TRACES / f"{case.name}-{seed}.trace")
             outcome = f"{violation['property']}, {violation['steps']} steps"
+            require_drawn(check, violation["trace"], case.name if case.is_planted else "")
         print(f"  {case.name:30} {result['seconds']:6.1f} s  {outcome}", flush=True)
         return result
 
@@ -140,6 +156,14 @@ def measure_rarely_found(check, seed, _budget):
     return f"{found(results)} of {len(results)} found", True
 
 
+def measure_stuck(check: Path, seed: int, _budget: int) -> tuple[str, bool]:
+    traces = sorted((ROOT / "counterexamples/rules").glob("*.trace"))
+    cases = [Case(path.stem, False) for path in traces if re.search(r"^effect +stops progress", path.read_text(), re.M)]
+    cases = [case for case in cases if case.name not in BEYOND_LASTING_FAULTS] + planted(r"stuck-")
+    results = search_all(check, cases, seed, goal="progress")
+    return f"{found(results)} of {len(results)} found", 10 * found(results) >= 9 * len(results)
+
+
 def measure_questions(check, seed, _budget):
     answered = 0
     for number, question in enumerate(QUESTIONS, 1):
@@ -164,6 +188,7 @@ GROUPS = {
     "unsafe": measure_unsafe,
     "five-servers": measure_five_servers,
     "rarely-found": measure_rarely_found,
+    "stuck": measure_stuck,
     "questions": measure_questions,
     "safe": measure_safe,
     "other-rules": measure_other_rules,

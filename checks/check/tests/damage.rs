@@ -36,7 +36,7 @@ fn own_bounds_are_searched_first_and_limit_the_other_worlds() {
     // The advice is a longer run of the same search.
     assert_eq!(
         damage["longer"],
-        "check run --random --without needed-entries-kept --property guarantees --max-commands 2 --max-reads 0 --for 10m"
+        "check run --random --without needed-entries-kept --property guarantees --property progress --max-commands 2 --max-reads 0 --for 10m"
     );
 
     let unexercised = damage["unexercised"].as_array().expect("a list");

@@ -1,5 +1,6 @@
 //! The integration tests of `check`.
 
+mod allow;
 mod ask;
 mod claims;
 mod command;
@@ -7,6 +8,7 @@ mod damage;
 mod explorer;
 mod files;
 mod plan;
+mod progress;
 mod prove;
 mod random;
 mod random_flags;

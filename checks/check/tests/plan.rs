@@ -273,3 +273,33 @@ fn only_a_changed_core_gets_the_whole_guided_search_and_gets_it_last() {
     }
     assert_eq!(whole_search("check run election", &["read.rs"]), None);
 }
+
+#[test]
+fn the_suite_liveness_includes_the_mixes_without_an_election_and_a_guided_search() {
+    let whole = plan("check run liveness");
+    let mixes = whole
+        .worlds()
+        .filter(|job| job.world.suite().name == "mixes");
+    assert_eq!(mixes.count(), 84);
+    assert!(matches!(&whole.jobs[0], Job::Guided(job) if job.search.probing.is_goal));
+    assert_eq!(plan("check run liveness --world 1").jobs.len(), 1);
+}
+
+#[test]
+fn an_offer_allows_all_that_was_broken_except_a_stuck_cluster() {
+    let plan = plan("check --allow timers-are-started");
+    assert!(plan.allowing_all(true).is_none());
+
+    let survey = plan.survey();
+    assert!(
+        survey.allowed.excuses("one vote per term")
+            && survey.allowed.excuses("a leader was elected")
+    );
+    assert!(
+        !survey.allowed.excuses("a majority suffices") && !survey.allowed.excuses("Log Matching")
+    );
+    assert_eq!(
+        plan.allowing_all(true).unwrap().to_string(),
+        "check --allow timers-are-started --allow one-vote-per-term --allow a-leader-was-elected"
+    );
+}

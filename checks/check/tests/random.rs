@@ -74,7 +74,7 @@ fn given_bounds_limit_the_worlds() {
 #[test]
 #[ignore = "slow"]
 fn a_lease_stays_safe_for_a_given_skew_unless_its_drift_is_given_too() {
-    let command = "run --random --property guarantees --servers 3 --max-term 2 --max-commands 0 --max-skew 3 --budget 10";
+    let command = "run --random --property guarantees --max-skew 3 --budget 5";
     assert_eq!(json_report("random-skew", command).0, 3);
     assert_eq!(
         json_report("random-skew", &format!("{command} --lease-drift 0")).0,

@@ -21,6 +21,9 @@ const CONSEQUENCES_MAX: usize = 60;
 /// Number of delayed messages that a round can take up besides its own.
 const RESUMED_MAX: usize = 6;
 
+/// Number of ticks of each clock after which a wait ends.
+const WAIT_TICKS_MAX: usize = 16;
+
 /// Work of offering a position to the archive, for each of its servers.
 const OFFER_WORK: Work = 1;
 
@@ -109,14 +112,26 @@ impl Rounds {
         self.take_consequences(position, group, pending);
     }
 
-    /// Lets the clocks tick in turn after that of `origin`, because none can get far ahead of the others.
+    /// Lets the clocks tick in turn after that of `origin`, because none can get far ahead of the others. Half of the
+    /// time, they go on until that changes some server, however long its timer runs.
     fn pass_time(&mut self, position: &mut Position, origin: usize) {
         let servers = position.servers.len();
-        for turn in 1..=self.rng.below(3 * servers + 1) {
-            let at = (origin + turn) % servers;
+        let waits = self.rng.one_in(2);
+        let turns = if waits {
+            WAIT_TICKS_MAX * servers
+        } else {
+            self.rng.below(3 * servers + 1)
+        };
+
+        for at in (1..=turns).map(|turn| (origin + turn) % servers) {
+            let before = position.servers[at];
             let tick = self.cluster.event_id(at, Event::Tick(Tick::Clock));
             if position.violated.is_none() && self.cluster.causes(position, at).contains(&tick) {
                 self.cluster.take(position, tick);
+            }
+            let shape = |id| self.cluster.local(id).traits.shape.coarse;
+            if waits && shape(before) != shape(position.servers[at]) && self.rng.one_in(2) {
+                return;
             }
         }
     }

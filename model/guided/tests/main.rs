@@ -7,7 +7,9 @@ use std::sync::Arc;
 use raftlab_actors::{Bounds, Check, Class, NetworkKind, Property, RaftModel, Setup};
 use raftlab_core::ReadMode;
 use raftlab_engine::Limit;
-use raftlab_guided::{Aim, Covered, DEFAULT_BUDGET, Found, GivenBounds, Guided, drawn_worlds};
+use raftlab_guided::{
+    Aim, Covered, DEFAULT_BUDGET, Found, GivenBounds, Guided, Probing, drawn_worlds,
+};
 use raftlab_search::Method;
 use raftlab_traces::execution::Execution;
 use raftlab_traces::gallery;
@@ -276,4 +278,48 @@ fn saved_steps_are_harmless() {
             path.display()
         );
     }
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_stuck_cluster_is_found_for_nine_in_ten_of_the_rules_that_stop_progress() {
+    // These two stop it only under a steady load, or with a fast clock. Neither is among the lasting faults.
+    let needs_more = ["compaction-waits-for-transfer", "refusal-keeps-timer"];
+    let mut rules: Vec<_> = gallery::all().collect();
+    rules.retain(|rule| {
+        rule.header.name("effect") == "stops progress" && !needs_more.contains(&rule.name)
+    });
+
+    let is_missed = |name: &&str| {
+        let mut guided = without(name);
+        guided.budget = DEFAULT_BUDGET / 20;
+        guided.probing = Probing {
+            is_goal: true,
+            ..Probing::of_all_claims()
+        };
+        let (found, _) = guided.search(&|_| ()).unwrap();
+        found.is_none_or(|found| !found.violation.property.is_about_stuck_cluster())
+    };
+    let missed: Vec<_> = rules
+        .iter()
+        .map(|rule| rule.name)
+        .filter(is_missed)
+        .collect();
+    assert!(
+        10 * missed.len() <= rules.len(),
+        "{missed:?} of {}",
+        rules.len()
+    );
+}
+
+#[test]
+fn checking_progress_changes_no_step_of_the_search_for_the_guarantees() {
+    let steps = |probing| {
+        let guided = Guided {
+            probing,
+            ..without("commit-own-term")
+        };
+        guided.search(&|_| ()).unwrap().1.steps
+    };
+    assert_eq!(steps(Probing::default()), steps(Probing::of_all_claims()));
 }

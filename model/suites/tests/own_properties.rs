@@ -1,11 +1,11 @@
 //! A false invariant that a user adds is found, also if a reduction would hide it.
 
-use raftlab_actors::{Check, CheckResult, Observed, Property, RaftModel, Setup, Tolerates};
+use raftlab_actors::{Bounds, Check, CheckResult, Observed, Property, RaftModel, Setup, Tolerates};
 use raftlab_common::Verdict;
 use raftlab_core::{Body, Input, ServerId};
 use raftlab_engine::Reductions;
 use raftlab_search::{Method, SearchResult, catching_panics, search};
-use stateright::{Checker, HasDiscoveries, Model};
+use stateright::{Checker, HasDiscoveries, Model, UniformChooser};
 
 const TWO_TERMS: &str = "3 servers · terms <= 2 · timeouts <= 2";
 
@@ -92,23 +92,37 @@ fn a_false_invariant_of_any_kind_is_found_with_the_default_reductions() {
 }
 
 #[test]
-fn a_false_invariant_of_any_kind_is_found_by_stateright() {
+fn a_false_invariant_of_any_kind_is_found_by_each_of_staterights_checkers() {
     for (property, bounds) in &FALSE {
-        let setup = Setup {
-            focus: vec![property],
-            ..Setup::new(bounds.parse().unwrap())
+        let checker = || {
+            let setup = Setup::new(bounds.parse().unwrap()).checking(Property { ..*property });
+            let checker = RaftModel::new(setup).checker();
+            checker.finish_when(HasDiscoveries::AnyFailures)
         };
-        let checker = RaftModel::new(setup)
-            .checker()
-            .finish_when(HasDiscoveries::AnyFailures);
-        let checker = checker.spawn_bfs().join();
-        checker.model().counters().resume();
-        assert!(
-            checker.discovery(property.name).is_some(),
-            "{}",
-            property.name
-        );
+        let on_demand = checker().spawn_on_demand();
+        on_demand.run_to_completion();
+        let discoveries = [
+            checker().spawn_bfs().join().discoveries(),
+            checker().spawn_dfs().join().discoveries(),
+            checker()
+                .spawn_simulation(0, UniformChooser)
+                .join()
+                .discoveries(),
+            on_demand.join().discoveries(),
+        ];
+        for found in discoveries {
+            assert!(found.contains_key(property.name), "{}", property.name);
+        }
     }
+}
+
+#[test]
+fn bounds_can_be_typed_on_any_keyboard() {
+    let parse = |text: &str| text.parse::<Bounds>().unwrap();
+    assert_eq!(
+        parse("3 servers,terms<=2, lease reads (promise 3, drift 2),  pre-vote"),
+        parse("3 servers · terms <= 2 · lease reads (promise 3, drift 2) · pre-vote")
+    );
 }
 
 /// So the first test would fail if the reductions were used for every property.

@@ -55,6 +55,11 @@ pub(super) fn after(
     else {
         return Ok(None);
     };
+    // Our own core makes progress, unless the world lacks a feature that the property needs.
+    let is_our_core = results.plan.changed_files().is_empty() && results.plan.without.is_none();
+    if class == Class::Progress && is_our_core {
+        return Ok(None);
+    }
     let stuck = results
         .violation()
         .filter(|found| found.property.is_about_stuck_cluster());

@@ -58,6 +58,6 @@ fn a_hundred_seeds_check_every_property() {
             assert_eq!(plan.properties().len(), plan.scenario().statements.len());
             plan.properties()
         });
-    // Catching up, recovery, idleness, nineteen checks after it, and three about lost data.
-    assert_eq!(properties.collect::<BTreeSet<_>>().len(), 25);
+    // Catching up, recovery, idleness, eighteen checks after it, and three about lost data.
+    assert_eq!(properties.collect::<BTreeSet<_>>().len(), 24);
 }

@@ -293,7 +293,9 @@ fn every_property_is_violated_by_some_trace() {
         "a backoff ends",
         "a silent follower does not block compaction",
         "a server that was cut off catches up",
-        "each follower catches up",
+        "the cluster serves",
+        "the cluster serves despite faults",
+        "the leader stays",
         "derived state is correct",
         "servers do their part",
     ];

@@ -54,7 +54,8 @@ fn run_and_report(plan: &Plan, has_hidden_limit: bool, context: &Context) -> Res
 
     // A harmless violation has cut the other searches short. They may still find damage, or more that is harmless.
     let is_harmless = damage.as_ref().is_some_and(DamageReport::is_harmless);
-    let may_be_meant = !plan.changed_files().is_empty() && plan.without.is_none() && !plan.request.is_random;
+    let may_be_meant =
+        !plan.changed_files().is_empty() && plan.without.is_none() && !plan.request.is_random;
     let mut is_surveyed = match results.verdict() {
         Verdict::Vacuous => !results.is_cut_short,
         _ => is_harmless && results.sample_of(Subject::Damage).is_some(),

@@ -20,8 +20,9 @@ use crate::plan::Hint;
 /// Column in which the text of a line starts, after a label such as `search`.
 pub(crate) const TEXT_COLUMN: usize = 8;
 
-/// Maximum number of changed functions that are all named.
-const PLACES_MAX: usize = 8;
+/// Maximum number of changed functions that get a line each, and of those that are named if a file has one line.
+const PLACES_MAX: usize = 10;
+const NAMED_MAX: usize = 2;
 
 /// Text of the link to a counterexample.
 pub(crate) const STEP_BY_STEP: &str = "what went wrong, step by step";
@@ -64,7 +65,11 @@ pub(crate) fn counterexample(
         let number = execution.steps.len();
         last_step.push(format!("step {number:<2} {}\n", step.label));
         let mut effects = execution.record(number - 1);
-        effects.retain(|effect| step.highlights().all(|told| told != *effect));
+        effects.retain(|effect| {
+            step.highlights()
+                .chain(step.mark())
+                .all(|told| told != *effect)
+        });
         last_step.extend(effects.iter().map(|effect| format!("        {effect}\n")));
     }
     let places = places(without);
@@ -82,11 +87,16 @@ pub(crate) fn places(without: Option<&Counterexample>) -> String {
     let is_joined = |edit: &Code, next: &Code| edits.len() > PLACES_MAX && edit.file == next.file;
 
     let line = |places: &[Code]| {
-        let Code { file, line, text } = &places[0];
-        match places.len() - 1 {
-            0 => format!("look at {file}:{line}  {text}\n"),
-            others => format!("look at {file}:{line}  {text}, and {others} more\n"),
-        }
+        let Code { file, line, .. } = &places[0];
+        let named = places
+            .iter()
+            .take(NAMED_MAX)
+            .map(|place| place.text.clone());
+        let others = places.len().saturating_sub(NAMED_MAX);
+        let texts: Vec<_> = named
+            .chain((others > 0).then(|| format!("and {others} more")))
+            .collect();
+        format!("look at {file}:{line}  {}\n", texts.join(", "))
     };
     let places = of_rule
         .as_slice()

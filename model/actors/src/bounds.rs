@@ -266,19 +266,17 @@ impl Bounds {
         let command_bytes = |entries: u64| entries * (Entry::OVERHEAD_BYTES + 3);
 
         // The core can limit a message by its number of entries or by its bytes. If no entry is larger than a command,
-        // both have the same effect, and the model uses the limit in bytes for messages of several entries.
-        let counts_bytes = self.max_entries > 1 && self.max_config_changes + self.max_resends == 0;
+        // both have the same effect, and the model uses the limit in bytes for messages of several entries. A single
+        // entry is sent even if it exceeds that limit, so a message of one entry has too little room for a command.
+        let has_small_entries = self.max_config_changes + self.max_resends == 0;
+        let (message_entries, message_bytes) = match self.max_entries {
+            1 if has_small_entries => (1, bytes(1)),
+            entries if has_small_entries => (usize::MAX, command_bytes(entries as u64)),
+            entries => (entries, u64::MAX),
+        };
         Limits {
-            message_entries: if counts_bytes {
-                usize::MAX
-            } else {
-                self.max_entries
-            },
-            message_bytes: if counts_bytes {
-                command_bytes(self.max_entries as u64)
-            } else {
-                u64::MAX
-            },
+            message_entries,
+            message_bytes,
             chunk_bytes: bytes(self.max_chunk),
             window_bytes_min: bytes(self.min_window.unwrap_or(self.max_window)),
             window_bytes_max: bytes(self.max_window),

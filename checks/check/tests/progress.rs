@@ -28,10 +28,10 @@ fn the_report_of_a_stuck_follower_says_what_repeats_for_ever() {
     let output = run("progress-chunk", "replay refused-chunk-goes-back");
     let text = String::from_utf8(output.stdout).unwrap();
     assert!(
-        text.contains("for ever: n1 sends n3 the same chunk, and n3 refuses it"),
+        text.contains("for ever: n2 sends n1 the same chunk, and n1 refuses it"),
         "{text}"
     );
-    assert!(text.contains("the follower n3 is stuck"), "{text}");
+    assert!(text.contains("the follower n1 is stuck"), "{text}");
 }
 
 #[test]

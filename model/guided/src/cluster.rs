@@ -234,7 +234,11 @@ impl Cluster {
 
     /// Returns the servers at the start of a `path` that was taken, and after each of its steps. This costs no work.
     pub fn servers_along(&self, path: &[EventId]) -> Vec<Vec<LocalId>> {
-        let mut along = Vec::from_iter(self.start.iter().map(|start| start.servers.clone()));
+        let mut along: Vec<_> = self
+            .start
+            .iter()
+            .map(|start| start.servers.clone())
+            .collect();
         for (taken, id) in path.iter().enumerate() {
             let mut servers = along[taken].clone();
             let moved = &mut servers[self.event(*id).at];

@@ -101,6 +101,10 @@ fn a_false_invariant_of_any_kind_is_found_by_each_of_staterights_checkers() {
         };
         let on_demand = checker().spawn_on_demand();
         on_demand.run_to_completion();
+        // This checker waits for further requests, and so cannot be joined.
+        while !on_demand.is_done() && on_demand.discovery(property.name).is_none() {
+            std::thread::yield_now();
+        }
         let discoveries = [
             checker().spawn_bfs().join().discoveries(),
             checker().spawn_dfs().join().discoveries(),
@@ -108,7 +112,7 @@ fn a_false_invariant_of_any_kind_is_found_by_each_of_staterights_checkers() {
                 .spawn_simulation(0, UniformChooser)
                 .join()
                 .discoveries(),
-            on_demand.join().discoveries(),
+            on_demand.discoveries(),
         ];
         for found in discoveries {
             assert!(found.contains_key(property.name), "{}", property.name);

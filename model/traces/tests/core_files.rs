@@ -18,7 +18,10 @@ fn a_changed_a_new_and_a_deleted_file_differ_but_line_ends_do_not() {
 fn a_checksum_is_that_of_the_file_with_plain_line_ends() {
     let lines = checksums();
     assert!(lines.iter().any(|line| line.ends_with("driver/timers.rs")));
-    for line in lines.iter().filter(|line| line.ends_with(".rs")) {
+    for line in lines
+        .iter()
+        .filter(|line| std::path::Path::new(line).extension() == Some("rs".as_ref()))
+    {
         let (checksum, path) = line.split_once(' ').unwrap();
         let text = fs::read_to_string(crate::repository().join(path)).unwrap();
         let expected = siphasher::sip::SipHasher13::new().hash(text.replace('\r', "").as_bytes());

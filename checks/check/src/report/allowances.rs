@@ -53,7 +53,8 @@ pub(crate) fn json(run: &Results) -> Value {
 /// Returns the text that offers a `request`, which allows all that was seen broken.
 pub(crate) fn offer(request: &Request) -> String {
     let advice = "No damage was found. This command allows all that was broken or never reached. Allow only what you have \
-                  meant to change: anything else may be a rare bug. `check list properties` explains the names.";
+                  meant to change: anything else may be a rare bug. `check list properties`, `check list witnesses` and \
+                  model/proof/OBLIGATIONS.md explain the names.";
     format!(
         "{}\n{}",
         wrap_words(advice, 0),

@@ -215,10 +215,16 @@ pub(super) fn answers_truly(raft: &Raft, change: &Change, answer: Option<Answer>
         accepts_only_single_changes(raft, to),
         "accept only a change of one server",
     );
-    is_too_large.or(require(
-        new_voters_have_caught_up(raft, change, to),
-        "promote only a learner that has caught up",
-    ))
+    let mut earlier = raft.log().changes().rev().skip(1);
+    let duty = if earlier
+        .next()
+        .is_some_and(|(index, _)| index > raft.commit())
+    {
+        "promote a learner only once the previous change is committed, and the learner has caught up"
+    } else {
+        "promote only a learner that has caught up"
+    };
+    is_too_large.or(require(new_voters_have_caught_up(raft, change, to), duty))
 }
 
 /// Returns whether a request for the whole configuration `to` gets the right answer from every configuration in the

@@ -97,7 +97,6 @@ impl Client {
             Stage::Idle if self.lagging(leader, servers).is_none() => {
                 self.ask(now, leader, false, false)
             }
-            Stage::Idle | Stage::Watching(_) => Next::Wait,
             Stage::Asking { .. } if self.is_served(leader, servers) => {
                 self.stage = Stage::Watching(now + if self.must_stay { WATCH } else { 0 });
                 self.next(now, servers)
@@ -107,7 +106,7 @@ impl Client {
                 is_read,
                 asks_again_at,
             } if now >= asks_again_at => self.ask(now, leader, is_written, is_read),
-            Stage::Asking { .. } => Next::Wait,
+            Stage::Idle | Stage::Watching(_) | Stage::Asking { .. } => Next::Wait,
         }
     }
 

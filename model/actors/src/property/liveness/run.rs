@@ -538,7 +538,7 @@ impl Run {
                     Apply::Entry(entry) => *applied = entry.id.index,
                     Apply::Restore(snapshot) => *applied = snapshot.last.index,
                     Apply::TakeSnapshot(through) => {
-                        inputs.push_back(snapshot::take(raft, *through))
+                        inputs.push_back(snapshot::take(raft, *through));
                     }
                     Apply::Read(_) => {}
                 }

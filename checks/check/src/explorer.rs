@@ -2,6 +2,7 @@
 //!
 //! stateright's own server answers every web page that can reach it, and its search has no limit and cannot be stopped.
 
+mod found;
 mod http;
 mod page;
 mod properties;
@@ -118,29 +119,18 @@ impl Tabs {
         }
     }
 
-    /// Returns the tab that a URL belongs to, and the rest of the URL. Creates a world for free play at its first use.
+    /// Returns the tab that a URL belongs to, and the rest of the URL. Creates the world of a name at its first use.
     fn route<'u>(&self, url: &'u str) -> (Arc<Tab>, &'u str) {
         let mut all = self.all.lock();
         if let Some((name, _)) = url.strip_prefix('/').and_then(|rest| rest.split_once('/')) {
             if !all.iter().any(|tab| tab.world.name == name) {
-                all.extend(World::of_free_play(name).map(Tab::new));
+                all.extend(World::named(name).map(Tab::new));
             }
             if let Some(tab) = all.iter().find(|tab| tab.world.name == name) {
                 return (Arc::clone(tab), &url[1 + name.len()..]);
             }
         }
         (Arc::clone(&all[0]), url)
-    }
-
-    /// Adds the world of an answer, and returns its name.
-    fn add_answer(&self, world: World) -> String {
-        let mut all = self.all.lock();
-        let name = format!("answer-{}", all.len());
-        all.push(Tab::new(World {
-            name: name.clone(),
-            ..world
-        }));
-        name
     }
 }
 
@@ -238,6 +228,14 @@ impl Explorer {
             return Response::Content(String::new());
         }
 
+        // The files of a world are found relative to its address, so that must end with a slash.
+        if let Some(name) = file
+            .strip_prefix('/')
+            .filter(|name| World::named(name).is_some())
+        {
+            return Response::Moved(format!("/{name}/"));
+        }
+
         // Opening the page of a world that has not been searched yet starts a short search.
         if file == "/" && tab.status.lock().state_count == 0 {
             self.start_search(&tab, tabs, plan(Some(FIRST_SEARCH_TIME)), scope);
@@ -277,7 +275,7 @@ impl Explorer {
         let asked = self.cancel_question();
         let expression = percent_decode_str(query).decode_utf8_lossy();
         let reply = match question::ask(&self.plan, world, &expression, prefix.as_ref(), &asked) {
-            Outcome::Example(world) => json!({"world": tabs.add_answer(*world)}),
+            Outcome::Example(name) => json!({"world": name}),
             Outcome::Reply(reply) => json!(reply),
         };
         Some(reply.to_string())
@@ -293,12 +291,11 @@ impl Explorer {
 
     /// Returns what a path names in a world: its page, the progress of a search, something about one of its states, or a file.
     fn content(&self, tabs: &Tabs, tab: &Tab, file: &str) -> Option<String> {
-        let model = &tab.world.model;
         if let Some(path) = file.strip_prefix("/.states") {
-            return Some(steps::next(model, path)?.to_string());
+            return Some(steps::next(&tab.world, path)?.to_string());
         }
         if let Some(path) = file.strip_prefix("/.view") {
-            return Some(steps::view(model, path)?.to_string());
+            return Some(steps::view(&tab.world, path)?.to_string());
         }
         match file {
             "/" => {

@@ -6,6 +6,8 @@ use std::process::{Child, Stdio};
 use std::time::Duration;
 
 use raftlab_suites::main_checks::MAIN_CHECKS;
+use raftlab_traces::gallery;
+use raftlab_traces::trace::Trace;
 use serde_json::Value;
 
 /// Header of a request from the Explorer's own page.
@@ -67,20 +69,23 @@ impl Explorer {
 
     /// Returns the description of a world, and whether the state at which it opens is drawn with a violation.
     fn open(&self, world: &str) -> (String, bool) {
-        let page = self.get(&format!("/{world}/"));
-        let field = |name: &str| {
-            let (_, rest) = page
-                .split_once(&format!("&quot;{name}&quot;:&quot;"))
-                .expect(name);
-            rest.split_once("&quot;").expect("its end").0
-        };
+        let field = |name| self.field(world, name);
         let path = field("start");
 
         let (before, _) = path.rsplit_once('/').expect("a step");
         let last_steps = self.get(&format!("/{world}/.states{before}"));
         let is_violated = last_steps.contains(r#"class=\"violation\""#);
         assert_eq!(last_steps.contains("The mistake"), is_violated, "{world}");
-        (field("about").into(), is_violated)
+        (field("about"), is_violated)
+    }
+
+    /// Returns a text from the description of a world in its page.
+    fn field(&self, world: &str, name: &str) -> String {
+        let page = self.get(&format!("/{world}/"));
+        let (_, rest) = page
+            .split_once(&format!("&quot;{name}&quot;:&quot;"))
+            .expect(name);
+        rest.split_once("&quot;").expect("its end").0.into()
     }
 }
 
@@ -223,7 +228,7 @@ fn any_world_lists_the_main_properties_and_examples() {
 #[test]
 fn every_rule_can_be_disabled_in_free_play() {
     let explorer = Explorer::start(&[]);
-    for entry in raftlab_traces::gallery::all() {
+    for entry in gallery::all() {
         let page = explorer.get(&format!("/play-{}/", entry.name));
         let banner = format!("Disabled: {}", entry.name);
         assert!(page.contains(&banner), "{banner}");
@@ -259,4 +264,56 @@ fn a_question_gets_the_same_example_as_from_the_command_line() {
         report["steps"], servers[0], servers[1]
     );
     assert!(page.contains(&answer), "{answer}");
+}
+
+#[test]
+fn each_rule_and_each_story_ends_in_the_violation_that_its_replay_names() {
+    let explorer = Explorer::start(&[]);
+    let rules = gallery::all().map(|entry| (format!("rule-{}", entry.name), entry.trace));
+    let stories = gallery::STORIES
+        .iter()
+        .map(|(name, text)| (format!("story-{name}"), *text));
+
+    let mut wrong = Vec::new();
+    for (world, text) in rules.chain(stories) {
+        let trace = Trace::parse(text).unwrap();
+        let (Ok(property), Ok(_)) = (trace.property(), trace.replay()) else {
+            continue;
+        };
+        let path = explorer.field(&world, "start");
+        let view: Value =
+            serde_json::from_str(&explorer.get(&format!("/{world}/.view{path}"))).unwrap();
+
+        let rows = view["properties"].as_array().unwrap();
+        let is_in_table = rows
+            .iter()
+            .any(|row| row["name"] == property.name && row["violated_in"].is_u64());
+        let last = view["stream"]["events"].as_array().unwrap().last();
+        if !is_in_table || last.is_some_and(|last| last["violation"]["property"] != property.name) {
+            wrong.push(world);
+        }
+    }
+    assert!(wrong.is_empty(), "{wrong:?}");
+}
+
+#[test]
+fn the_address_of_an_answer_works_after_a_restart() {
+    for question in [
+        "a.leader&&b.leader",
+        // This reply changes nothing.
+        "message.kind==%22VoteReply%22&&message.receiver==a.id&&a.before.leader",
+    ] {
+        let first = Explorer::start(&[]);
+        let reply = first
+            .ask(&format!("POST /play/.ask?{question}"), OWN_HOST)
+            .1;
+        let reply: Value = serde_json::from_str(&reply).expect("JSON");
+        let world = reply["world"].as_str().unwrap_or_else(|| panic!("{reply}"));
+
+        let second = Explorer::start(&["election"]);
+        let steps = second.field(world, "start").matches('/').count() - 1;
+        let text = second.field(world, "text");
+        assert!(text.starts_with(&format!("After step {steps},")), "{text}");
+        assert_eq!(second.ask(&format!("GET /{world}-99/"), OWN_HOST).0, 404);
+    }
 }

@@ -4,11 +4,9 @@ use std::net::ToSocketAddrs;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-use raftlab_actors::Setup;
 use raftlab_common::Failure;
 use raftlab_common::os;
 use raftlab_terminal::console::{labeled_command, open_for_person};
-use raftlab_traces::browse;
 use raftlab_traces::trace::Trace;
 
 use super::context::Context;
@@ -82,13 +80,11 @@ fn worlds(plan: &Plan, at: Option<&Path>, context: &Context) -> Result<Vec<World
     if let Some(file) = at {
         let trace =
             Trace::parse(&read_trace(file)?).map_err(|error| Failure::in_file(file, error))?;
-        let mut setup = trace
+        let setup = trace
             .setup()
             .map_err(|error| Failure::in_file(file, error))?;
-        setup.bounds = request.subject.bounds.over(&setup.bounds)?;
-        return Ok(vec![
-            at_end_of(&trace, setup).map_err(|why| Failure::in_file(file, why))?,
-        ]);
+        let world = World::of_trace(trace, request.subject.bounds.over(&setup.bounds)?);
+        return Ok(vec![world.map_err(|error| Failure::in_file(file, error))?]);
     }
 
     let choices = Request {
@@ -129,22 +125,4 @@ fn worlds(plan: &Plan, at: Option<&Path>, context: &Context) -> Result<Vec<World
             .note(labeled_command("try", &own_world.to_string()).trim_end());
     }
     Ok(vec![world])
-}
-
-/// Returns a world that opens after the steps of a trace.
-fn at_end_of(trace: &Trace, setup: Setup) -> Result<World, String> {
-    // The trace may need any step, but a search of its world may use the usual reductions.
-    let world = World {
-        model: browse::model(setup.clone()),
-        ..World::new(Setup {
-            unreduced: false,
-            ..setup
-        })
-    };
-    let labels = trace.steps.iter().map(|step| step.label.clone());
-    let start = browse::path(&world.model, labels).map_err(|index| {
-        let step = &trace.steps[index];
-        format!("line {}: `{}` is not possible here", step.line, step.label)
-    })?;
-    Ok(World { start, ..world })
 }

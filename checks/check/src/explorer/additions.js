@@ -3,7 +3,17 @@
 
 // The page sends its requests to the root, but each of our worlds has a path of its own.
 const fetchFromRoot = window.fetch;
-window.fetch = (path, options) => fetchFromRoot(`.${path}`, options);
+window.fetch = async (path, options) => {
+  const response = await fetchFromRoot(`.${path}`, options).catch((error) => {
+    showTrouble(GONE);
+    throw error;
+  });
+  if (find("#trouble")?.textContent === GONE) showTrouble("");
+  return response;
+};
+
+const GONE = "The Explorer does not answer, so nothing can move. Start `check explore` again: this address stays valid.";
+const NO_SUCH_PATH = "The steps in this address are not possible in this world, so the path ends before the first of them.";
 
 /** Time between two requests for the status, in milliseconds. By itself, the page asks only every five seconds. */
 const STATUS_INTERVAL_MS = 500;
@@ -22,6 +32,41 @@ let verdicts = [];
 /** The results of the search of this world: for each property its kind, name, counterexample and outcome. */
 let searched = [];
 
+/** The number of the step that the page is on its way to, if it is. Keys can be faster than the server. */
+let wanted = null;
+
+function showTrouble(text) {
+  find("#trouble").textContent = text;
+}
+
+/** Cuts the path in the address off before its first impossible step. The page itself would show nothing. */
+async function mendPath() {
+  const [path] = location.hash.replace(/^#\/steps/, "").split("?");
+  const steps = path.split("/");
+  const isPossible = async () => steps.length < 2 || (await fetch(`/.view${steps.join("/")}`)).ok;
+  if (await isPossible()) return;
+
+  do steps.pop();
+  while (!(await isPossible()));
+  location.replace(`#/steps/0${["", ...steps.slice(2)].join("/")}`);
+  showTrouble(NO_SUCH_PATH);
+}
+
+/** Calls `open` with the value that the user has chosen in a list. Arrow keys only move the choice, until Enter. */
+function onChoice(list, open) {
+  const shown = list.value;
+  let isBrowsing = false;
+  list.onkeydown = ({ key }) => {
+    isBrowsing = key !== "Enter";
+    if (key === "Enter" && list.value !== shown) open(list.value);
+  };
+  list.onpointerdown = () => (isBrowsing = false);
+  list.onchange = () => isBrowsing || open(list.value);
+  // The back button must find the list as it was.
+  list.onblur = () => (list.value = shown);
+  addEventListener("pageshow", list.onblur);
+}
+
 /** Moves stateright's parts and ours to their places. The state and the next actions come first. */
 function arrange() {
   const { html } = viewer;
@@ -31,7 +76,7 @@ function arrange() {
   find("h1").prepend(html("b", {}, "raftlab"));
   find("header").append(find(".choices"), find(".key"));
   find(".key").append(find(".header-links-container"));
-  find("header").after(find("#world"), find(".ask"));
+  find("header").after(find("#world"), find("#trouble"), find(".ask"));
 
   const path = find(".path-list");
   const [, flatActions] = document.querySelectorAll(".path-list ~ *");
@@ -55,16 +100,18 @@ function showWorld() {
   const { html } = viewer;
   find("#world").append(`${world.about} `, html("b", {}, "Bounds:"), ` ${world.bounds}`);
 
-  const isListed = world.examples.some(([name]) => name === world.name);
+  const option = ([value, label]) => html("option", { value }, label);
+  const isListed = [...world.examples, ...world.stories].some(([name]) => name === world.name);
   const worlds = isListed ? world.examples : [[world.name, world.label], ...world.examples];
-  find("#worlds").append(...worlds.map(([value, label]) => html("option", { value }, label)));
+  const stories = html("optgroup", { label: "Annotated counterexamples" }, world.stories.map(option));
+  find("#worlds").append(...worlds.map(option), stories);
   find("#worlds").value = world.name;
-  find("#worlds").onchange = ({ target }) => location.assign(`/${target.value}/`);
+  onChoice(find("#worlds"), (name) => location.assign(`/${name}/`));
 
   const rules = world.rules.toSorted().map(([value, title]) => html("option", { value, title }, value));
   find("#rules").append(html("option", { value: "" }, "none"), ...rules);
   find("#rules").value = world.disabled ?? "";
-  find("#rules").onchange = ({ target }) => location.assign(target.value ? `/play-${target.value}/` : "/play/");
+  onChoice(find("#rules"), (name) => location.assign(name ? `/rule-${name}/` : "/play/"));
 }
 
 /** Returns the number of steps up to a step of the page, whose path begins with two that are none of the model's. */
@@ -75,8 +122,9 @@ function numberOf(step) {
 /** Goes along the path by a number of steps, unless that would leave it. */
 function go(steps) {
   const farthest = window.app.farthestStep();
-  const target = numberOf(window.app.selectedStep()) + steps;
+  const target = (wanted ?? numberOf(window.app.selectedStep())) + steps;
   if (target < 0 || target > numberOf(farthest)) return;
+  wanted = target;
   location.assign(farthest.computeUriWithOffset(numberOf(farthest) - target));
 }
 
@@ -103,6 +151,7 @@ function showStep() {
   const number = numberOf(step);
   const last = numberOf(farthest);
   if (number < 0) return;
+  if (number === wanted) wanted = null;
 
   find("#position").textContent = last > 0 ? `Step ${number} of ${last}` : "The start";
   find("#start").disabled = number === 0;
@@ -249,7 +298,10 @@ async function ask(path) {
 }
 
 function enableQuestions() {
-  if (world.answer) [find("#question").value] = world.answer;
+  // Typed text belongs to its world, and survives a reload.
+  const field = find("#question");
+  field.value = sessionStorage.getItem(location.pathname) ?? world.answer?.[0] ?? "";
+  field.oninput = () => sessionStorage.setItem(location.pathname, field.value);
   find(".ask").onsubmit = (event) => {
     event.preventDefault();
     ask(event.submitter?.id === "ask-here" ? window.app.selectedStep().path : "");
@@ -261,13 +313,20 @@ function enableQuestions() {
     };
   }
 
-  find("#cancel").onclick = () => fetch("/.cancel", { method: "POST" });
+  find("#cancel").onclick = () => {
+    find("#cancel").disabled = true;
+    showAnswer({ headline: "Stopping …", text: "" });
+    fetch("/.cancel", { method: "POST" });
+  };
   addEventListener("pagehide", () => !find("#cancel").hidden && navigator.sendBeacon(".cancel"));
 }
 
 /** Keeps the status up to date. If the page `isWaiting` at the initial state, it opens the first violation. */
 async function followStatus(isWaiting) {
-  const status = await (await fetch("/.status")).json();
+  const response = await fetch("/.status").catch(() => null);
+  if (!response?.ok) return void setTimeout(() => followStatus(false), STATUS_INTERVAL_MS);
+
+  const status = await response.json();
   window.app.status(new window.Status(status));
   find(".heading-with-controls button").disabled = status.done;
   if (String(searched) !== String(status.properties)) {
@@ -308,5 +367,6 @@ document.addEventListener("DOMContentLoaded", async () => {
   const isNew = !location.hash;
   const offset = world.is_free ? `?offset=${world.start.split("/").length - 2}` : "";
   if (isNew) location.replace(`#/steps${world.start}${offset}`);
+  else mendPath();
   followStatus(isNew && !world.is_free);
 });

@@ -15,6 +15,10 @@ const HEADERS_MAX: usize = 100;
 /// Time for which a connection waits for its client: for the request, for each write, and for its end.
 const PATIENCE: Duration = Duration::from_secs(10);
 
+/// The page for an address that names nothing.
+const NOT_FOUND: &str = "<!doctype html><meta charset=utf-8><title>raftlab</title><p>This address names no world. It may be \
+                         cut off, or the core may have changed since. <a href=/>Open the Explorer</a>";
+
 /// The head of a request.
 pub struct Request {
     pub method: String,
@@ -26,6 +30,8 @@ pub struct Request {
 /// The answer to a request.
 pub enum Response {
     Content(String),
+    /// The page has this other path.
+    Moved(String),
     Malformed,
     Foreign,
     NotFound,
@@ -42,14 +48,20 @@ pub fn converse(
     };
     let (status, body) = match &response {
         Response::Content(body) => ("200 OK", body.as_str()),
+        Response::Moved(_) => ("307 Temporary Redirect", ""),
         Response::Malformed => ("400 Bad Request", ""),
         Response::Foreign => ("403 Forbidden", "use the address that the Explorer printed"),
-        Response::NotFound => ("404 Not Found", ""),
+        Response::NotFound => ("404 Not Found", NOT_FOUND),
     };
 
     let length = body.len();
-    let text =
-        format!("HTTP/1.1 {status}\r\nConnection: close\r\nContent-Length: {length}\r\n\r\n{body}");
+    let location = match &response {
+        Response::Moved(path) => format!("Location: {path}\r\n"),
+        _ => String::new(),
+    };
+    let text = format!(
+        "HTTP/1.1 {status}\r\n{location}Connection: close\r\nContent-Length: {length}\r\n\r\n{body}"
+    );
     stream.set_write_timeout(Some(PATIENCE))?;
     stream.write_all(text.as_bytes())?;
 

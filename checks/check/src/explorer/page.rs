@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 use stateright::Model;
 
-use super::world::World;
+use super::world::{STORY, World};
 
 /// Returns the files of the page, each with the text that we append to it. The viewer draws the logs.
 fn additions() -> [(&'static str, String); 4] {
@@ -60,6 +60,9 @@ impl Files {
 pub fn of_world(page: &str, examples: &[&World], shown: &World) -> String {
     let names = |world: &&World| [world.name.clone(), world.label.clone()];
     let rules = gallery::all().map(|entry| [entry.name, entry.statement]);
+    let stories = gallery::STORIES
+        .iter()
+        .map(|(name, _)| [format!("{STORY}{name}"), (*name).into()]);
     let data = json!({
         "name": shown.name,
         "label": shown.label,
@@ -70,6 +73,7 @@ pub fn of_world(page: &str, examples: &[&World], shown: &World) -> String {
         "answer": shown.answer,
         "disabled": shown.disabled.map(|entry| entry.name),
         "examples": examples.iter().map(names).collect::<Vec<_>>(),
+        "stories": stories.collect::<Vec<_>>(),
         "rules": rules.collect::<Vec<_>>(),
     });
     let data = escape(&data.to_string());

@@ -2,7 +2,6 @@
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use raftlab_actors::Setup;
 use raftlab_ask::{Answer, Example, NotFound, Quantifier, Question};
 use raftlab_common::Failure;
 use raftlab_common::format::{counted, grouped};
@@ -11,6 +10,7 @@ use raftlab_search::Cancellation;
 use raftlab_traces::browse;
 use raftlab_traces::execution::Execution;
 
+use super::found::Found;
 use super::world::{Reply, World};
 use crate::plan::Plan;
 use crate::report::{answer, guided};
@@ -27,8 +27,8 @@ pub struct Asked {
 
 /// The result of a question.
 pub enum Outcome {
-    /// A world that opens at an example, and has the answer.
-    Example(Box<World>),
+    /// The name of a world that opens at an example, and has the answer.
+    Example(String),
     /// A reply without an example.
     Reply(Reply),
 }
@@ -57,7 +57,7 @@ pub fn ask(
         };
 
     let reply = match search(plan, world, question, prefix, asked) {
-        Ok(Answer::Found(example)) => return found(world, question, &example, prefix.is_some()),
+        Ok(Answer::Found(example)) => return found(world, question, &example),
         Ok(Answer::NotFound(searched)) => Reply::not_found(&searched, prefix.is_some()),
         Err(failure) => Reply::error(failure.message),
     };
@@ -86,45 +86,38 @@ fn search(
     Ok(answer)
 }
 
-/// Returns the world of an example for a question that was asked in the world `origin`.
-fn found(origin: &World, question: Question, example: &Example, is_from_here: bool) -> Outcome {
-    let setup = Setup {
-        weakening: origin.setup.weakening,
-        ..Setup::new(example.bounds.clone())
+/// Returns the address of an example for a question that was asked in the world `origin`.
+fn found(origin: &World, question: Question, example: &Example) -> Outcome {
+    let steps = &example.execution.steps;
+    let is_idle = |index: usize| steps[index].after == *example.execution.before(index);
+    let mut found = Found {
+        question: question.text().into(),
+        bounds: example.bounds.clone(),
+        disabled: origin.disabled,
+        has_idle_steps: (0..steps.len()).any(is_idle),
+        path: String::new(),
     };
-    let mut world = World::without_stops(origin.disabled, setup);
-    world.label = "The world of an example".into();
-    if !is_from_here {
-        world.about = format!(
-            "{} This world is just large enough for an example of “{}”.",
-            world.about,
-            question.text()
-        );
+
+    // A mistake that shows before the first step needs no other world.
+    let text = answer::ending(question, example);
+    if steps.is_empty() && example.explanation.error.is_some() {
+        return Outcome::Reply(Reply::error(text).in_world(origin));
     }
 
-    let is_error = example.explanation.error.is_some();
-    let mut reply = Reply {
-        headline: if is_error { "Error:" } else { "Yes." },
-        text: answer::ending(question, example),
+    let labels = steps.iter().map(|step| step.label.clone());
+    if let Ok(path) = browse::path(&found.empty_world().model, labels) {
+        found.path = path;
+        let name = found.name();
+        if World::named(&name).is_some() {
+            return Outcome::Example(name);
+        }
+    }
+    let reply = Reply {
+        headline: "Yes.",
+        text: format!("{text} This page cannot show those steps, but `check ask` can."),
         mistake: None,
     };
-
-    // The page has no steps that change nothing.
-    let steps = &example.execution.steps;
-    let has_effect = |index: &usize| steps[*index].after != *example.execution.before(*index);
-    let shown: Vec<_> = (0..steps.len()).filter(has_effect).collect();
-    let labels = shown.iter().map(|index| steps[*index].label.clone());
-    let Ok(start) = browse::path(&world.model, labels) else {
-        reply.text += " This page cannot show those steps, but `check ask` can.";
-        return Outcome::Reply(reply.in_world(origin));
-    };
-    if shown.len() < steps.len() {
-        reply.text += " This page leaves out the steps that change nothing.";
-    }
-
-    world.start = start;
-    world.answer = Some((question.text().into(), reply.in_world(origin)));
-    Outcome::Example(Box::new(world))
+    Outcome::Reply(reply.in_world(origin))
 }
 
 /// Describes a random search that has spent its budget in vain.
@@ -143,7 +136,7 @@ fn effort(covered: &Covered, is_from_here: bool) -> String {
 
 impl Reply {
     /// Ends the reply with the rule that is disabled in the `world` of the question, if there is one.
-    fn in_world(mut self, world: &World) -> Reply {
+    pub(super) fn in_world(mut self, world: &World) -> Reply {
         if let Some(rule) = world.disabled {
             self.text = format!("{} This is without the rule {}.", self.text, rule.name);
         }

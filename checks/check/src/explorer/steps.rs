@@ -12,6 +12,8 @@ use serde::Serialize;
 use serde_json::{Value, json};
 use stateright::Model;
 
+use super::world::World;
+
 /// Maximum number of steps in a path. Each request repeats and draws all of them.
 const PATH_STEPS_MAX: usize = 1000;
 
@@ -28,7 +30,8 @@ struct Offer {
 
 /// Returns the steps that are possible after a [path](browse::path), each with the state to which it leads, in the JSON
 /// format of stateright's page. Returns `None` if the path is not possible, or too long.
-pub fn next(model: &RaftModel, path: &str) -> Option<Value> {
+pub fn next(world: &World, path: &str) -> Option<Value> {
+    let model = &world.model;
     let execution = follow(model, path)?;
 
     // Describes the last state of an execution, as the page expects it. `index` is the position of its last step
@@ -38,7 +41,7 @@ pub fn next(model: &RaftModel, path: &str) -> Option<Value> {
             "actionIndex": index,
             "outcome": Offer::of_last_step(&execution),
             "state": format!("{:#?}", execution.last()),
-            "svg": draw::svg(&stream(&execution)),
+            "svg": draw::svg(&stream(world, &execution)),
             // The page needs these only for its verdicts on single states, which ours replace.
             "properties": [],
         })
@@ -60,18 +63,32 @@ pub fn next(model: &RaftModel, path: &str) -> Option<Value> {
     Some(steps.into())
 }
 
-/// Returns the execution of a path as a stream for the viewer, and the step that first violates each main property.
-pub fn view(model: &RaftModel, path: &str) -> Option<Value> {
-    let execution = follow(model, path)?;
+/// Returns the execution of a path as a stream for the viewer, and the step that first violates each listed property: the
+/// main ones, the one that the world is about, and any that the last state violates.
+pub fn view(world: &World, path: &str) -> Option<Value> {
+    let execution = follow(&world.model, path)?;
+    let mut listed: Vec<_> = MAIN_CHECKS.iter().map(|main| main.property).collect();
+    for other in world
+        .property()
+        .into_iter()
+        .chain(violated(world, &execution))
+    {
+        if listed.iter().all(|known| known.name != other.name) {
+            listed.push(other);
+        }
+    }
     let verdict = |property| {
-        let step = first_violation(model, &execution, property);
+        let step = first_violation(&world.model, &execution, property);
         json!({"name": property.name, "violated_in": step})
     };
-    let properties: Vec<_> = MAIN_CHECKS
-        .iter()
-        .map(|main| verdict(main.property))
-        .collect();
-    Some(json!({"stream": stream(&execution), "properties": properties}))
+    let properties: Vec<_> = listed.into_iter().map(verdict).collect();
+
+    // At the end of a trace, its replay has the marks and remarks.
+    let trace = world.trace.as_ref().filter(|_| path == world.start);
+    let replay = trace.and_then(|trace| Some(trace.stream(&trace.replay().ok()?)));
+    let replay = replay.filter(|replay| replay.events.len() == execution.steps.len());
+    let stream = replay.unwrap_or_else(|| stream(world, &execution));
+    Some(json!({"stream": stream, "properties": properties}))
 }
 
 /// Returns the number of the first step of an execution after which `property` is violated.
@@ -85,21 +102,33 @@ pub fn first_violation(
         focus: vec![property],
         ..model.setup().clone()
     });
-    execution.steps_to_violation(&checking, property)
+    let mut repeated = Execution::at(&checking, checking.initial());
+    let mut steps = execution.steps.iter();
+    while repeated.violation(property).is_none() {
+        repeated.push(&checking, steps.next()?.action.clone())?;
+    }
+    Some(repeated.steps.len())
 }
 
-fn follow(model: &RaftModel, path: &str) -> Option<Execution> {
+/// Takes the steps of a path, unless it is too long.
+pub fn follow(model: &RaftModel, path: &str) -> Option<Execution> {
     if path.matches('/').count() > PATH_STEPS_MAX {
         return None;
     }
     browse::follow(model, path)
 }
 
-/// Returns the stream of an execution, which ends with a safety property that its last state violates, if there is one.
-fn stream(execution: &Execution) -> Stream {
-    let mut safety = Property::all().filter(|property| !property.is_liveness());
-    let violated = safety.find(|property| execution.violation(property).is_some());
-    execution.stream("", violated)
+/// Returns the properties that the last state violates. The one that the world is about comes first. It may be about
+/// liveness, which takes too long to check in any other world.
+fn violated(world: &World, execution: &Execution) -> impl Iterator<Item = &'static Property> {
+    let safety = Property::all().filter(|property| !property.is_liveness());
+    let candidates = world.property().into_iter().chain(safety);
+    candidates.filter(|property| execution.violation(property).is_some())
+}
+
+/// Returns the stream of an execution, which ends with a property that its last state violates, if there is one.
+fn stream(world: &World, execution: &Execution) -> Stream {
+    execution.stream("", violated(world, execution).next())
 }
 
 impl Offer {

@@ -1,16 +1,24 @@
 //! The worlds that an Explorer offers.
 
 use raftlab_actors::main_properties::ELECTION_SAFETY;
-use raftlab_actors::{Bounds, RaftModel, Setup};
+use raftlab_actors::{Bounds, Property, RaftModel, Setup};
 use raftlab_common::Failure;
 use raftlab_suites::main_checks::MAIN_CHECKS;
 use raftlab_traces::browse;
 use raftlab_traces::gallery::{self, Counterexample};
-use raftlab_traces::trace::Trace;
+use raftlab_traces::trace::{Trace, TraceError};
 use serde::Serialize;
 
+use super::found::Found;
+
 /// Name of the world for free play. With a disabled rule, a hyphen and the name of that rule follow.
-pub const FREE_PLAY: &str = "play";
+const FREE_PLAY: &str = "play";
+
+/// Start of the name of a world with a rule's counterexample ahead. The name of the rule follows.
+const RULE: &str = "rule-";
+
+/// Start of the name of a world that opens at the end of an annotated counterexample. Its name follows.
+pub const STORY: &str = "story-";
 
 /// A world as the Explorer offers it.
 pub struct World {
@@ -28,8 +36,10 @@ pub struct World {
     pub model: RaftModel,
     /// [Path](browse::path) at which the page opens.
     pub start: String,
-    /// True if that path is the gallery's counterexample.
+    /// True if that path is a recorded counterexample.
     pub is_violated: bool,
+    /// The trace whose steps that path has.
+    pub trace: Option<Trace>,
     /// True if the page opens before the first step of that path, and leaves all choices to the user.
     pub is_free: bool,
     /// The question that this path answers, and the answer.
@@ -69,6 +79,7 @@ impl World {
             setup,
             start: "/0".into(),
             is_violated: false,
+            trace: None,
             is_free: false,
             answer: None,
         }
@@ -95,9 +106,107 @@ impl World {
         Ok(worlds)
     }
 
-    /// Returns the world for free play that has this `name`, if there is one.
-    pub(super) fn of_free_play(name: &str) -> Option<World> {
-        let entry = match name.strip_prefix(FREE_PLAY)? {
+    /// Returns the world that a `name` in an address describes, if there is one.
+    pub(super) fn named(name: &str) -> Option<World> {
+        let world = if let Some(story) = name.strip_prefix(STORY) {
+            World::of_story(story)?
+        } else if let Some(rule) = name.strip_prefix(RULE) {
+            World::of_rule(gallery::named(rule)?)?
+        } else if let Some(rest) = name.strip_prefix(FREE_PLAY) {
+            World::of_free_play(rest)?
+        } else {
+            Found::parse(name)?.world()?
+        };
+        Some(World {
+            name: name.into(),
+            ..world
+        })
+    }
+
+    /// Returns a world that opens after the steps of a trace, with these `bounds`. All else is as in `check replay`.
+    ///
+    /// # Errors
+    ///
+    /// If the trace is invalid, or one of its steps is not possible.
+    pub fn of_trace(trace: Trace, bounds: Bounds) -> Result<World, TraceError> {
+        let setup = Setup {
+            bounds,
+            ..trace.setup()?
+        };
+        let model = browse::model(setup.clone());
+        let labels = trace.steps.iter().map(|step| step.label.clone());
+        let start = browse::path(&model, labels).map_err(|index| {
+            let step = &trace.steps[index];
+            TraceError {
+                line: step.line,
+                reason: format!("`{}` is not possible here", step.label),
+            }
+        })?;
+
+        let is_violated = browse::follow(&model, &start)
+            .zip(trace.property().ok())
+            .is_some_and(|(execution, property)| execution.violation(property).is_some());
+        // The trace may need any step, but a search of its world may use the usual reductions.
+        let searched = Setup {
+            unreduced: false,
+            ..setup
+        };
+        let disabled = gallery::named(trace.name("rule"));
+        Ok(World {
+            model,
+            start,
+            is_violated,
+            trace: Some(trace),
+            ..World::disabling(disabled, searched)
+        })
+    }
+
+    fn of_story(name: &str) -> Option<World> {
+        let (_, text) = gallery::STORIES.iter().find(|(known, _)| *known == name)?;
+        let trace = Trace::parse(text).ok()?;
+        let (title, bounds) = (trace.title.clone(), trace.setup().ok()?.bounds);
+        let world = World::of_trace(trace, bounds).ok()?;
+        Some(World {
+            label: name.into(),
+            about: format!("{title} {}", world.about),
+            ..world
+        })
+    }
+
+    /// Returns a world without a rule, whose counterexample lies ahead.
+    fn of_rule(entry: &'static Counterexample) -> Option<World> {
+        let trace = Trace::parse(entry.trace).ok()?;
+        let own = trace.setup().ok()?.bounds;
+
+        // More room invites other steps, but the same ones may then be harmless.
+        let mut worlds = [with_room(&own), own]
+            .into_iter()
+            .flat_map(|bounds| World::of_trace(trace.clone(), bounds));
+        let found = worlds.find(|world| world.is_violated);
+        let property = entry.property;
+        let advice = match &found {
+            Some(world) if world.start == "/0" => {
+                format!("“{property}” is violated from the start.")
+            }
+            Some(_) => "“Forward” follows its counterexample.".into(),
+            None => format!(
+                "No path is known to violate “{property}”: try `check weaken {}`.",
+                entry.name
+            ),
+        };
+
+        let world = found.unwrap_or_else(|| World::disabling(Some(entry), entry.setup()));
+        Some(World {
+            label: "Without one rule".into(),
+            about: format!("{} {advice}", world.about),
+            is_free: true,
+            ..world
+        })
+    }
+
+    /// Returns the world for free play. `suffix` is empty, or a hyphen and the name of the disabled rule.
+    fn of_free_play(suffix: &str) -> Option<World> {
+        let entry = match suffix {
             "" => None,
             rest => Some(gallery::named(rest.strip_prefix('-')?)?),
         };
@@ -105,20 +214,17 @@ impl World {
         // A disabled rule needs the servers and the features of its counterexample.
         let mut setup = entry.map_or_else(|| Setup::new(Bounds::default()), Counterexample::setup);
         setup.bounds = with_room(&setup.bounds);
-        let mut world = World {
-            name: name.into(),
+        Some(World {
             label: "Free play".into(),
             is_free: true,
             ..World::without_stops(entry, setup)
-        };
+        })
+    }
 
-        if let Some(entry) = entry
-            && let Ok(start) = browse::path(&world.model, labels(entry).into_iter())
-        {
-            world.about += " “Forward” follows its counterexample.";
-            world.start = start;
-        }
-        Some(world)
+    /// Returns the property that the world is about: that of its trace, or the one that its disabled rule protects.
+    pub(super) fn property(&self) -> Option<&'static Property> {
+        let of_trace = self.trace.as_ref().and_then(|trace| trace.property().ok());
+        of_trace.or(self.disabled.map(Counterexample::property))
     }
 
     /// Returns a world whose servers keep running after a violation, so that the user can see its damage.

@@ -337,6 +337,7 @@ fn cut(stream: &mut Stream, end: u64) {
         }
     }
 
+    stream.quorums.retain(|quorum| quorum.from <= end);
     stream.faults.retain(|fault| fault.from <= end);
     for fault in &mut stream.faults {
         fault.to.take_if(|to| *to > end);

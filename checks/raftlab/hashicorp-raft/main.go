@@ -18,6 +18,7 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"reflect"
 	"runtime/debug"
 	"sort"
 	"strconv"
@@ -64,6 +65,9 @@ func main() {
 		"how often the number of entries is checked")
 	isFast := flag.Bool("fast-heartbeats", true,
 		"handle heartbeats outside the main loop, as Consul does; they can race with an election")
+	// Versions before 1.7 lack this field, so it is looked up by its name.
+	preVoteDisabled := reflect.ValueOf(config).Elem().FieldByName("PreVoteDisabled")
+	hasPreVote := flag.Bool("pre-vote", preVoteDisabled.IsValid(), "hold a trial election before each election")
 	shows := flag.Bool("version", false, "print the version of hashicorp/raft")
 	flag.Parse()
 	if *shows {
@@ -72,6 +76,11 @@ func main() {
 	}
 	if *advertised == "" {
 		*advertised = *listen
+	}
+	if preVoteDisabled.IsValid() {
+		preVoteDisabled.SetBool(!*hasPreVote)
+	} else if *hasPreVote {
+		check(fmt.Errorf("hashicorp/raft %s has no pre-vote: it came with version 1.7", libraryVersion()))
 	}
 	config.LocalID = raft.ServerID(*name)
 	config.HeartbeatTimeout = *election
@@ -349,7 +358,8 @@ func respond(w http.ResponseWriter, status int, answer interface{}) {
 	json.NewEncoder(w).Encode(answer)
 }
 
-// fail sends the error of a request. Its code says whether the request may have taken effect.
+// fail sends the error of a request. Its code says whether the request may have taken effect. The library returns
+// ErrNotLeader, ErrEnqueueTimeout and ErrLeadershipTransferInProgress only before it appends a command to its log.
 func (s *server) fail(w http.ResponseWriter, err error, isRead bool) {
 	code, status := "unknown", http.StatusGatewayTimeout
 	switch {

@@ -4,6 +4,7 @@ mod clean;
 mod control;
 mod directory;
 mod disks;
+mod etcd_versions;
 mod evidence;
 mod hostile;
 mod journals;

@@ -6,6 +6,22 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
+/// Length in bytes above which a history keeps only the start of a value, with its length and its checksum.
+const WHOLE_BYTES_MAX: usize = 256;
+
+/// Number of characters that are kept of a longer value. A load begins each value with what makes it unique.
+const KEPT_CHARACTERS: usize = 48;
+
+/// Returns a value as histories have it. A long one is abridged, because many operations mention each value.
+pub fn abridged(value: String) -> String {
+    if value.len() <= WHOLE_BYTES_MAX {
+        return value;
+    }
+    let start: String = value.chars().take(KEPT_CHARACTERS).collect();
+    let checksum = crc32c::crc32c(value.as_bytes());
+    format!("{start}… ({} bytes, checksum {checksum:08x})", value.len())
+}
+
 /// One request of one client for one key, with its outcome.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Operation {
@@ -96,6 +112,22 @@ impl Operation {
             outcome,
             gave_up_us: is_unknown.then_some(end_us),
             reason: None,
+        }
+    }
+
+    /// Replaces each value by its [`abridged`] form.
+    pub fn abridge(&mut self) {
+        let (expected, written) = match &mut self.action {
+            Action::Put(value) => (None, Some(value)),
+            Action::Cas { expected, value } => (expected.as_mut(), value.as_mut()),
+            Action::Get | Action::Delete => (None, None),
+        };
+        let seen = match &mut self.outcome {
+            Outcome::Read(value) | Outcome::Unequal(value) => value.as_mut(),
+            _ => None,
+        };
+        for value in [expected, written, seen].into_iter().flatten() {
+            *value = abridged(std::mem::take(value));
         }
     }
 

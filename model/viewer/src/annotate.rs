@@ -4,14 +4,14 @@ use std::collections::BTreeMap;
 
 use raftlab_common::format::counted;
 
-use crate::decision;
 use crate::stream::{Event, Kind, LogEntry, Meaning, MemberChange, Members, ServerState, Stream};
+use crate::{decision, quorum};
 
 /// Highest index of a snapshot whose data is shown. It limits the memory that a long run needs.
 const HISTORY_MAX: u64 = 1000;
 
 impl Stream {
-    /// Passes all events through an [`Annotator`].
+    /// Passes all events of a model through an [`Annotator`], and adds the strength of the cluster after each.
     #[must_use]
     pub fn annotated(mut self) -> Stream {
         let mut annotator = Annotator::default();
@@ -20,10 +20,12 @@ impl Stream {
         }
 
         let mut states = self.initial.clone();
+        quorum::add_of_states(&mut self.quorums, 0, &states);
         for position in 0..self.events.len() {
             let (earlier, rest) = self.events.split_at_mut(position);
             annotator.annotate(earlier, &states, &mut rest[0]);
             states.extend(rest[0].after.clone());
+            quorum::add_of_states(&mut self.quorums, rest[0].at, &states);
         }
         self
     }

@@ -10,6 +10,7 @@ pub mod annotate;
 pub mod decision;
 pub mod draw;
 pub mod overview;
+pub mod quorum;
 pub mod stream;
 
 use std::fmt::Write as _;

@@ -52,6 +52,9 @@ pub struct Stream {
     /// Faults that last for some time.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub faults: Vec<Fault>,
+    /// The strength of the cluster over time.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub quorums: Vec<crate::quorum::Quorum>,
     /// Measurements over time, which the viewer shows as charts.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub curves: Vec<Curve>,

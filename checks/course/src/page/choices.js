@@ -138,9 +138,14 @@ function diskChoices(name, state, faults) {
     `move-log ${name}`,
     "The server stops, and restarts with its log on a fast disk.",
   );
-  const slow = choice("Slow (0.2 s)", `slow-disk ${name} 200ms`, "Every write takes that long.");
+  const whenIdle = "Nothing happens until the server has something to write.";
+  const slow = choice(
+    "Slow (0.2 s)",
+    `slow-disk ${name} 200ms`,
+    `Every write takes that long. ${whenIdle}`,
+  );
   const verySlow = choice("Very slow (2.5 s)", `slow-disk ${name} 2500ms`, slow.about);
-  const stall = choice("Stalled", `stall-disk ${name}`, "No write ever finishes.");
+  const stall = choice("Stalled", `stall-disk ${name}`, `No write ever finishes. ${whenIdle}`);
   const hasSlowDisk = faults.some(({ kind, servers }) => kind === "disk" && servers.includes(name));
   return [minor(slow), verySlow, !state.disk_stalled && minor(stall), hasSlowDisk && minor(move)];
 }

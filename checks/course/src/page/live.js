@@ -79,6 +79,8 @@ class LivePage {
   #lastValue = 0;
   /** The writes that the user has asked for, such as `x=1`, each with the server that gets it. */
   #writes = [];
+  /** The time of the last event about each write. */
+  #sentAt = new Map();
 
   #healButton = this.#tool("Heal", () => this.#do("heal"));
   #tools = html(
@@ -185,8 +187,9 @@ class LivePage {
    */
   #note({ stream, lines, last_value: lastValue }) {
     this.#untold.push(...lines.filter(([at]) => at > this.#toldUpTo));
-    for (const { at, after } of stream.events) {
+    for (const { at, after, request } of stream.events) {
       if (after) this.#charts.add(at, after);
+      if (request?.command) this.#sentAt.set(request.command, at);
     }
     this.#lastValue = Math.max(this.#lastValue, lastValue);
   }
@@ -211,6 +214,10 @@ class LivePage {
     });
     this.#viewer = this.#lab.viewer;
     this.#viewer.side.append(this.#eventList);
+
+    // A write whose events the stream no longer has would seem to be waiting.
+    const since = news.stream.events[0]?.at ?? 0;
+    this.#writes = this.#writes.filter(({ command }) => !(this.#sentAt.get(command) < since));
     this.#viewer.announce(this.#writes);
     this.#viewer.seek(this.#viewer.momentAt(time));
     if (!wasPaused) this.#viewer.play();

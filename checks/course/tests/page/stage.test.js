@@ -7,7 +7,6 @@ import { canHeal, serverChoices } from "#page/choices.js";
 import { PartitionPlan } from "#page/partition.js";
 import { removedServers } from "#page/scenario.js";
 import { Introduced } from "#viewer/introduced.js";
-import { toleratedFailures } from "#viewer/raft.js";
 import { Timeline } from "#viewer/timeline.js";
 import { failureText, membersText, plainText, roleName } from "#viewer/words.js";
 
@@ -134,19 +133,4 @@ test("a request that has not succeeded says why, in words that the learner has m
 
 test("a server is out of a scenario after `remove`, but not after a mere proposal", () => {
   assert.deepEqual(removedServers("up 5\nremove n2\npropose remove n3"), ["n2"]);
-});
-
-test("the line about the quorum counts only servers that reach each other directly", () => {
-  const cut =
-    (...links) =>
-    (from, to) =>
-      links.includes(`${from} ${to}`);
-  assert.equal(toleratedFailures(NAMES, 3, cut()), 2);
-
-  // n3 is down. A new learner that reaches both of the others is no way between them.
-  assert.equal(toleratedFailures(["n1", "n2"], 2, cut("n1 n2", "n2 n1")), -1);
-  assert.equal(toleratedFailures(["n1", "n2"], 2, cut("n1 n2")), -1);
-
-  // Only n2 reaches the other two, so the cluster cannot do without it.
-  assert.equal(toleratedFailures(["n1", "n2", "n3"], 2, cut("n1 n3", "n3 n1")), 0);
 });

@@ -32,6 +32,9 @@ pub struct Monitoring {
 pub struct EventLine {
     /// Time on the monotonic clock, in microseconds.
     pub at_us: u64,
+    /// Number of the server's process that has reported it, from 1. Absent where the time tells it, as in a simulation.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub process: Option<u64>,
     /// The event.
     #[serde(flatten)]
     pub event: Event,

@@ -26,6 +26,8 @@ macro_rules! sample {
 }
 
 sample! {
+    /// Number of the server's process that has answered, from 1. Absent where the time tells it, as in a simulation.
+    process: u64,
     /// Role of the server.
     role: Role,
     /// Current term of the server.
@@ -99,6 +101,7 @@ impl Sample {
             majority_heard_ms_ago: majority_heard_ms_ago(&status),
             server: status.server,
             reachable: true,
+            process: None,
             role: Some(status.role),
             term: Some(status.term),
             leader: status.leader,

@@ -272,11 +272,6 @@ pub trait Workload {
 
     /// Stops the clients, and waits until they have stopped.
     fn stop_load(&self) -> Pending<'_, ()>;
-
-    /// Returns the reason if a measurement of throughput and latency would be meaningless now.
-    fn cannot_measure(&self) -> Option<String> {
-        None
-    }
 }
 
 /// A replicated system under test, with the clock that it runs on.

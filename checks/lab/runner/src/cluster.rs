@@ -269,6 +269,8 @@ impl Cluster {
     /// If the journals cannot be collected. Everything has stopped nevertheless.
     pub async fn shut_down(&self) -> Result<Run, Failure> {
         self.run.add(Fact::Stopping);
+        // A person may have asked for a fault just before. It must not hit a server that is being stopped.
+        let _turn = self.backend.take_turn().await;
         self.backend.stop_load().await;
         self.backend.stop_monitoring();
         self.run.abandon_requests();

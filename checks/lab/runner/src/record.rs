@@ -360,7 +360,11 @@ impl Record {
         match fact {
             Fact::Start(_) => {}
             Fact::Sample(sample) => self.monitoring.samples.push(*sample),
-            Fact::Operation(operation) => self.history.push(operation),
+            Fact::Operation(mut operation) => {
+                // A stored run may have whole values.
+                operation.abridge();
+                self.history.push(operation);
+            }
             fact => {
                 self.index(at_us, fact.clone());
                 self.log.push(Entry { at_us, fact });

@@ -215,9 +215,14 @@ impl Recording {
         last.map(|change| change.at_us)
     }
 
-    /// Records the status and the metrics of a server, or that it did not answer. The metrics are empty if only the
-    /// status was read.
-    pub fn add_sample(&self, server: ServerId, answer: Option<(StatusDocument, String)>) {
+    /// Records the status and the metrics with which a server's `process` has answered, or that none did. The metrics are
+    /// empty if only the status was read.
+    pub fn add_sample(
+        &self,
+        server: ServerId,
+        process: Option<u64>,
+        answer: Option<(StatusDocument, String)>,
+    ) {
         let name = server.to_string();
         let at_us = self.now();
         let sample = match answer {
@@ -227,7 +232,7 @@ impl Recording {
                 if !page.is_empty() {
                     self.pages().insert(name, page);
                 }
-                sample
+                Sample { process, ..sample }
             }
         };
         self.add(Fact::Sample(Box::new(sample)));

@@ -7,15 +7,16 @@
 //! | `observed.rs`, `observed/` | the same for another system, whose servers write no journals |
 //! | `analysis.rs` | derived figures: memory, clients, leaders |
 //! | `phases.rs` | the phases of a scenario, with the requests of the load in each |
+//! | `conditions.rs` | which servers can work together at each moment, and which faults prevent it |
 //! | `outages.rs`, `causes.rs` | the periods without a working leader, and the faults behind them |
 //! | `failovers.rs`, `configurations.rs` | changes of leader, each with its cause; the configurations of the cluster |
 //! | `followed.rs` | consequences of each fault, and results of the run |
-//! | `verdict.rs`, `checks.rs` | the verdict, and the checks behind it |
+//! | `verdict.rs`, `checks.rs`, `counters.rs` | the verdict, and the checks behind it |
 //! | `by_hand.rs` | the checks and the closing summary of a run that a person has controlled or watched |
 //! | `expected_failures.rs` | failures of servers, and the injected faults that explain them |
 //! | `events.rs` | the list of events: faults, requests, and the steps of the servers |
 //! | `page.rs`, `charts.rs` | the page, which shows that list |
-//! | `live.rs` | the same list piece by piece, while real servers are running |
+//! | `live.rs`, `news.rs` | the same list piece by piece, while real servers are running, and its main events in a few words |
 //! | `text.rs` | the report as text |
 
 pub mod analysis;
@@ -23,12 +24,15 @@ mod by_hand;
 pub mod causes;
 mod charts;
 mod checks;
+mod conditions;
 pub mod configurations;
+mod counters;
 mod events;
 mod expected_failures;
 pub mod failovers;
 mod followed;
 pub mod live;
+mod news;
 mod observed;
 pub mod outages;
 mod page;

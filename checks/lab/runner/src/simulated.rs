@@ -7,6 +7,7 @@ mod advance;
 mod clients;
 pub mod host_bugs;
 mod inject;
+mod journals;
 pub mod spec;
 mod workers;
 
@@ -14,7 +15,7 @@ use std::any::Any;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use futures_util::FutureExt;
@@ -26,18 +27,16 @@ use raftlab_replica::api::{Consistency, StatusDocument};
 use raftlab_workload::load::STOP_TIMEOUT;
 use raftlab_workload::operation::Outcome;
 
-use raftlab_replica::replica::{Observer, PendingWork, Replica};
+use raftlab_replica::replica::{PendingWork, Replica};
 
-use raftlab_common::{Failure, micros};
+use raftlab_common::{Failure, exit, micros};
 use raftlab_scenario::{Injection, Load, Proposal};
-pub use raftlab_sim::server::CLUSTER;
 use raftlab_sim::server::SimulatedServer;
-use raftlab_sim::{
-    ClientId, ClientRequest, ClientResponse, JoinMode, Moment, Simulation, SimulationObserver,
-};
+use raftlab_sim::{ClientId, ClientRequest, ClientResponse, JoinMode, Moment, Simulation};
 
 use self::advance::Inner;
 use self::clients::RunningLoad;
+pub use self::journals::Inputs;
 
 use crate::backend::{
     Backend, FaultInjector, KnownDifferences, Lifecycle, LogRepair, Monitor, Pending, Request,
@@ -70,23 +69,6 @@ pub struct Limits {
     pub cancel: Arc<AtomicBool>,
 }
 
-/// Records the inputs of every core, unless the run has no journals.
-#[derive(Debug)]
-struct Inputs(Option<Recorder>);
-
-impl SimulationObserver for Inputs {
-    fn server_started(
-        &mut self,
-        server: ServerId,
-        _: u64,
-        real: &Arc<AtomicU64>,
-    ) -> Option<Box<dyn Observer>> {
-        Some(self.0.as_ref()?.start(server, real))
-    }
-
-    fn server_ended(&mut self, _: ServerId, _: u64, _: bool) {}
-}
-
 /// Plays the scenario of a run in the simulator, from its first line to its end.
 ///
 /// # Errors
@@ -94,31 +76,37 @@ impl SimulationObserver for Inputs {
 /// If the flags of the servers are invalid, or no leader is elected at the start. A line that cannot be carried out is no
 /// error here: it is in the record.
 pub fn simulate(setup: Setup) -> Result<Run, Failure> {
-    simulate_with(setup, Box::new(|_| {}))
-}
-
-/// Does the same as [`simulate`], and shows each entry to a listener as it is recorded.
-///
-/// # Errors
-///
-/// Those of [`simulate`].
-pub fn simulate_with(setup: Setup, listener: Listener) -> Result<Run, Failure> {
     let no_limits = Limits {
         steps_max: u64::MAX,
         cancel: Arc::default(),
     };
-    let cluster = cluster(setup, listener, no_limits)?;
+    let inputs = Inputs::Memory(Recorder::default());
+    play_through(&cluster_with(setup, Box::new(|_| {}), no_limits, inputs)?)
+}
 
+/// Plays the scenario of a simulated [`cluster()`], and ends its run. Whoever cancels it records a [`Fact::Limit`] first.
+///
+/// # Errors
+///
+/// If no leader is elected at the start, or the journals cannot be written.
+pub fn play_through(cluster: &Cluster) -> Result<Run, Failure> {
     let run = async {
         cluster.bootstrap().await?;
-        play(&cluster).await;
+        play(cluster).await;
         cluster.shut_down().await
     };
-    complete_with(&cluster, run, located_panic_message).unwrap_or_else(|| {
-        // A core without one of its rules may never stop sending. What happened until then is still judged.
-        let endless =
-            Failure::data("servers exchange messages without end: --max-inputs is reached");
-        abort(&cluster, Fact::Stopped(endless))
+    complete_with(cluster, run, located_panic_message).unwrap_or_else(|| {
+        let limit = cluster.run.record().limit.clone();
+        let failure = match limit {
+            Some(message) => Failure {
+                exit: exit::INCOMPLETE,
+                message,
+            },
+            // A core without one of its rules may never stop sending.
+            None => Failure::data("servers exchange messages without end: --max-inputs is reached"),
+        };
+        // What happened until then is still judged.
+        abort(cluster, Fact::Stopped(failure))
     })
 }
 
@@ -160,16 +148,31 @@ fn abort(cluster: &Cluster, reason: Fact) -> Result<Run, Failure> {
 ///
 /// If the flags of the servers are invalid.
 pub fn cluster(setup: Setup, listener: Listener, limits: Limits) -> Result<Cluster, Failure> {
+    cluster_with(setup, listener, limits, Inputs::Memory(Recorder::default()))
+}
+
+/// Does the same as [`cluster()`]. If the run is recorded, its journals go to `inputs`.
+///
+/// # Errors
+///
+/// If the flags of the servers are invalid.
+pub fn cluster_with(
+    setup: Setup,
+    listener: Listener,
+    limits: Limits,
+    inputs: Inputs,
+) -> Result<Cluster, Failure> {
     // Separate the flag `--without`, which gives the servers a defect, from their ordinary flags.
     let (defect, flags) = spec::without(&setup.flags)?;
     let settings = spec::settings(&flags)?;
 
-    // The recorder collects the servers' inputs for a later replay. It stays empty unless the setup asks for that.
-    let recorder = Recorder::default();
-    let active_recorder = setup.is_recorded.then(|| recorder.clone());
-    let inputs = Box::new(Inputs(active_recorder));
-
-    let simulation = Simulation::new(setup.seed, settings.spec, settings.durations, inputs);
+    let inputs = if setup.is_recorded {
+        inputs
+    } else {
+        Inputs::Dropped
+    };
+    let observer = Box::new(inputs.clone());
+    let simulation = Simulation::new(setup.seed, settings.spec, settings.durations, observer);
     let mut simulation = host_bugs::weaken(simulation, defect);
 
     // A founding id is a random number that the first leader puts into the log, to tell its cluster from all others.
@@ -196,7 +199,7 @@ pub fn cluster(setup: Setup, listener: Listener, limits: Limits) -> Result<Clust
         last_metrics: BTreeMap::new(),
         stops: 0,
         limits,
-        recorder,
+        inputs,
         settings,
     };
     let backend = Simulated {
@@ -535,10 +538,6 @@ impl Backend for Simulated {
             }
         }
         run.add(Fact::Fingerprint(inner.simulation.fingerprint()));
-
-        if !run.setup.is_recorded {
-            return Ok(Journals::None);
-        }
-        Ok(Journals::Inputs(inner.recorder.take()))
+        inner.inputs.finish()
     }
 }

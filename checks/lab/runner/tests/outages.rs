@@ -22,6 +22,7 @@ const INCIDENTS: &[(&str, &str, &[&str])] = &[
     ("3", "kill n3; link n1 n2 drop 90%", &["kill n3", "link n1 n2 drop 90%"]),
     ("3", "kill n3; propose force-remove n2", &["kill n3", "propose force-remove n2"]),
     ("3 --disk-io inline", "slow-disk n1 2500ms", &["slow-disk n1 2500ms"]),
+    ("3", "stall-disk n1; slow-disk n2 2500ms; wait 12s", &["stall-disk n1", "slow-disk n2 2500ms"]),
     ("3", "cut-power all; wait 2s; start all", &["cut-power all"]),
     ("5", "kill n5; wait 1s; kill n1", &["kill n1"]),
     ("5", "partition n4 | n5; kill n1; wait 100ms; kill n2; kill n3", &["kill n1", "kill n2", "kill n3"]),
@@ -200,4 +201,94 @@ fn harm_that_is_no_outage_is_named_with_its_fault() {
         headline.contains("Raft does not tolerate `edit-cluster"),
         "{headline}"
     );
+}
+
+/// A link that loses much is harmless while the cluster can do without it.
+#[test]
+fn a_lossy_link_beside_the_real_cause_is_not_blamed() {
+    for (seed, percent) in (1..).zip([20, 30, 40, 50, 60]) {
+        for (up, link, incident) in [
+            (5, "n4 n5", "kill n1"),
+            (5, "n1 n5", "isolate n1"),
+            (3, "n1 n2", "pause n1 3s"),
+            (3, "n2 n3", "partition n1 | n2,n3; isolate n2"),
+        ] {
+            let lines = format!(
+                "up {up}; seed {seed}; move-leader n1; load 2 clients rate 20; link {link} drop {percent}%; wait 2s; \
+                 {incident}; wait 8s"
+            );
+            let Report {
+                record, analysis, ..
+            } = report(&lines);
+            let outage = analysis
+                .outages
+                .iter()
+                .find(|outage| outage.is_notable(&record));
+            let told = [
+                outage.unwrap().why(&record),
+                analysis.failovers.last().unwrap().cause.clone(),
+            ];
+            assert!(
+                told[0].contains('`') && !told.concat().contains("drop"),
+                "{lines}: {told:?}"
+            );
+        }
+    }
+}
+
+#[test]
+fn lossy_links_of_a_leader_are_blamed_for_its_outages_and_its_end_alike() {
+    for percent in [30, 45, 60] {
+        let lines = format!(
+            "up 3 --pre-vote false --heartbeat-interval 400ms; move-leader n1; load 1 clients rate 1; wait 2s; \
+             link n1 n2 drop {percent}%; link n1 n3 drop {percent}%; wait 120s"
+        );
+        let Report {
+            record, analysis, ..
+        } = report(&lines);
+        let unplanned = analysis
+            .failovers
+            .iter()
+            .filter(|failover| !failover.is_planned);
+        let mut told: Vec<_> = unplanned.map(|failover| failover.cause.clone()).collect();
+        let outages = analysis
+            .outages
+            .iter()
+            .filter(|outage| outage.is_notable(&record));
+        told.extend(outages.map(|outage| outage.why(&record)));
+        assert!(
+            !told.is_empty() && told.iter().all(|cause| cause.contains("drop")),
+            "{lines}: {told:#?}"
+        );
+    }
+}
+
+#[test]
+fn a_healthy_majority_that_is_not_used_is_named_with_what_holds_it_back() {
+    let lines = "up 3; move-leader n3; load 2 clients reads 0:1 rate 20 values 2KB; wait 1s; \
+                 link n1 n3 mtu 600; link n2 n3 mtu 600; wait 20s";
+    let headline = report(lines).verdict.headline;
+    assert!(
+        headline.contains("n1 and n2 are a healthy majority, but n3 stays leader")
+            && !headline.contains("took away"),
+        "{headline}"
+    );
+}
+
+#[test]
+fn paused_and_stalled_servers_count_for_no_quorum() {
+    for (faults, tolerates) in [
+        ("wait 1s", Some(2)),
+        ("stall-disk n2", Some(1)),
+        ("pause n2 5s; kill n3", Some(0)),
+        ("partition n1,n2,n3 | n4,n5; stall-disk n2", None),
+        // Only n3 reaches both sides, so the cluster cannot do without it.
+        ("partition n1,n2 | n4,n5", Some(0)),
+        ("partition n1 | n2,n3,n4 one-way; kill n4; kill n5", None),
+    ] {
+        let stream = report(&format!("up 5; {faults}; wait 1s")).stream();
+        let at_us = stream.events.last().unwrap().at - 500_000;
+        let quorum = stream.quorums.iter().rfind(|quorum| quorum.from <= at_us);
+        assert_eq!(quorum.unwrap().tolerates, tolerates, "{faults}");
+    }
 }

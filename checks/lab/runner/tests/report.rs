@@ -435,3 +435,15 @@ fn a_leader_without_contact_is_not_the_same_leader() {
         "up 3\nmove-leader n1\npause n1 8s\npause n2 8s\npause n3 8s\nexpect same leader for 5s";
     assert_eq!(judge(&run(script)).verdict.verdict, Verdict::Unexpected);
 }
+
+#[test]
+fn a_long_value_is_abridged_in_the_history_and_still_checked() {
+    let report = judge(&run("up 3\nload 2 clients values 30KB rate 50\nwait 1s"));
+    assert_eq!(report.verdict.verdict, Verdict::Passed);
+    let sizes = report
+        .record
+        .history
+        .iter()
+        .map(|operation| operation.action.value_bytes());
+    assert!((1..300).contains(&sizes.max().unwrap()));
+}

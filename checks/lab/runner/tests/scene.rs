@@ -151,6 +151,7 @@ impl Scene {
             at_ms,
             Fact::Event(EventLine {
                 at_us: us(at_ms),
+                process: None,
                 event,
             }),
         );

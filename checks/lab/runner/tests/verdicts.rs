@@ -2,7 +2,7 @@
 
 use raftlab_common::Failure;
 use raftlab_judge::history::HistoryReport;
-use raftlab_monitoring::Sample;
+use raftlab_monitoring::{PeerSample, Sample};
 use raftlab_replica::telemetry::event::EventKind;
 use raftlab_replica::telemetry::role::Role;
 use raftlab_runner::record::{ChangeKind, ServerFailure, Story};
@@ -119,6 +119,57 @@ fn a_decreasing_term_is_a_violation() {
         &report(scene.ended()),
         &Check::Property("terms never decrease"),
         Verdict::Violated,
+    );
+}
+
+/// n1 is killed at 2 s, and started at 4 s. Its first process may be heard of after either.
+#[test]
+fn terms_are_compared_within_the_process_that_has_shown_them() {
+    let with_late_answer = |process| {
+        changed(|record| {
+            let late = Sample {
+                process,
+                cpu_seconds: None,
+                commit: None,
+                ..sample(4001, "n1", Role::Follower, 9, 4001)
+            };
+            record.monitoring.samples.push(late);
+        })
+    };
+    assert_eq!(with_late_answer(Some(1)).verdict.verdict, Verdict::Passed);
+    assert_only(
+        &with_late_answer(Some(2)),
+        &Check::Property("terms never decrease"),
+        Verdict::Violated,
+    );
+}
+
+#[test]
+fn another_system_must_not_restart_below_a_term_in_which_it_has_replicated() {
+    let verdict = |acknowledged: u64| {
+        let report = changed(|record| {
+            record.setup.system = Some("etcd".into());
+            record.monitoring.events.clear();
+            let peers = vec![PeerSample {
+                server: "n2".into(),
+                lag: 5 - acknowledged,
+            }];
+            let leading = Sample {
+                last: Some(5),
+                peers: Some(peers),
+                ..sample(1999, "n1", Role::Leader, 9, 1999)
+            };
+            record.monitoring.samples = vec![leading, sample(4100, "n1", Role::Follower, 8, 1)];
+        });
+        report
+            .verdict
+            .of_check(&Check::Property("terms never decrease"))
+            .unwrap()
+            .verdict
+    };
+    assert_eq!(
+        [verdict(0), verdict(1)],
+        [Verdict::Passed, Verdict::Violated]
     );
 }
 

@@ -149,7 +149,14 @@ impl Start {
     pub fn why_unsupported(&self) -> Option<String> {
         let launcher = self.on.launcher()?;
         let scenario = self.setup.scenario.as_ref()?;
-        launcher.why_unsupported(scenario, &self.setup.flags)
+
+        let mut flags = self.setup.flags.clone();
+        for command in self.setup.commands() {
+            if let raftlab_scenario::Command::Restart { flags: more } = command {
+                flags.extend_from_slice(more);
+            }
+        }
+        launcher.why_unsupported(scenario, &flags)
     }
 
     /// Checks that this machine has everything that the run needs, or that the simulator knows all its flags.

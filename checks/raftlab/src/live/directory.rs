@@ -23,8 +23,8 @@ use raftlab_replica::telemetry::event::Event;
 use raftlab_replica::telemetry::journal;
 use raftlab_runner::record::disk_log::Logs;
 use raftlab_runner::record::{Entry, Fact};
-use raftlab_runner::report::{Replay, replay};
-use raftlab_runner::{Journals, Record, Report, Run, simulated};
+use raftlab_runner::report::Replay;
+use raftlab_runner::{Journals, Record, Report, Run};
 use raftlab_terminal::written::{self, LIST, MARK, Written};
 pub use raftlab_terminal::written::{PAGE, REPORT};
 use rayon::prelude::*;
@@ -313,7 +313,7 @@ pub fn judge(dir: &Path) -> Result<Report, Failure> {
     })
 }
 
-/// Saves what a run leaves besides its record: the metrics, and for simulated servers their logs and journals.
+/// Saves what a run leaves besides its record: the metrics, and for simulated servers their logs.
 ///
 /// # Errors
 ///
@@ -321,7 +321,7 @@ pub fn judge(dir: &Path) -> Result<Report, Failure> {
 pub fn save(dir: &Path, run: &Run) -> Result<(), Failure> {
     let record = &run.record;
     fs::write(dir.join(METRICS), metrics::together(&run.metrics))?;
-    // Real servers have written their logs and journals themselves.
+    // Real servers have written their logs themselves.
     if !record.setup.is_simulated() {
         return Ok(());
     }
@@ -329,12 +329,6 @@ pub fn save(dir: &Path, run: &Run) -> Result<(), Failure> {
     for server in record.server_names() {
         let log = simulated_log(record, &server);
         fs::write(dir.join(format!("{server}.log")), log)?;
-    }
-
-    let journals = dir.join(JOURNALS);
-    let without = replay::options(record).without;
-    if let Journals::Inputs(inputs) = &run.journals {
-        inputs.save(&journals, simulated::CLUSTER, without)?;
     }
     Ok(())
 }

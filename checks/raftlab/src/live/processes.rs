@@ -124,6 +124,8 @@ pub struct ManagedServer {
     has_edited_voters: bool,
     /// Latest process, running or ended. `None` before the first start.
     incarnation: Option<Arc<Incarnation>>,
+    /// Position in the server's log file at which the output of each of its processes begins.
+    log_starts: Vec<u64>,
     /// Lock that is held while a sample is taken, so that samples stay in order.
     sampling: Arc<tokio::sync::Mutex<()>>,
 }
@@ -171,6 +173,17 @@ impl<S: System> Processes<S> {
     fn running_process_of(&self, name: ServerId) -> Option<Arc<Incarnation>> {
         self.process_of(name)
             .filter(|process| process.exit_status().is_none())
+    }
+
+    /// Returns the number of a server's latest process, running or not.
+    fn latest_number(&self, name: ServerId) -> Option<u64> {
+        self.process_of(name).map(|process| process.number())
+    }
+
+    /// Returns the number of a server's process, unless it has ended.
+    fn running_number(&self, name: ServerId) -> Option<u64> {
+        self.running_process_of(name)
+            .map(|process| process.number())
     }
 
     /// Returns the first server whose address for other servers satisfies `predicate`.
@@ -397,6 +410,7 @@ impl<S: System> Lifecycle for Processes<S> {
             is_initial_voter,
             has_edited_voters: false,
             incarnation: None,
+            log_starts: Vec::new(),
             sampling: Arc::default(),
         };
         self.servers().insert(server, new);
@@ -439,7 +453,7 @@ impl<S: System> Lifecycle for Processes<S> {
             .filter(|(name, _)| *name == server)
             .map(|(_, incarnation)| incarnation)
             .max();
-        last.or_else(|| Some(self.process_of(server)?.number()))
+        last.or_else(|| self.latest_number(server))
     }
 
     fn start(&self, name: ServerId) -> Result<(), Failure> {
@@ -451,12 +465,18 @@ impl<S: System> Lifecycle for Processes<S> {
 
         let log = self.dir.join(format!("{name}.log"));
         let arguments = S::arguments(self, name, &server)?;
+        let log_start = log.metadata().map_or(0, |file| file.len());
+
+        // Nobody may observe the process before its number is known, so the lock is held while it starts.
+        let mut servers = self.servers();
         let process = Incarnation::start(&self.program, &arguments, &log, number)
             .map_err(|error| Failure::io(format!("starting {name}: {error}")))?;
         let process = Arc::new(process);
-        self.update(name, |server| {
+        servers.entry(name).and_modify(|server| {
             server.incarnation = Some(Arc::clone(&process));
+            server.log_starts.push(log_start);
         });
+        drop(servers);
 
         tokio::spawn(follow::report_end(self.clone(), name, process));
         if number == 1 {
@@ -479,6 +499,11 @@ impl<S: System> Lifecycle for Processes<S> {
                 }
 
                 self.check_still_starting(name, is_late)?;
+                if self.run.is_ending() {
+                    return Err(Failure::data(format!(
+                        "the run has ended before {name} has answered"
+                    )));
+                }
                 tokio::time::sleep(LOOKS_EVERY).await;
             }
 
@@ -613,14 +638,6 @@ impl<S: System> Workload for Processes<S> {
                 tokio::time::sleep(Duration::from_millis(5)).await;
             }
         })
-    }
-
-    fn cannot_measure(&self) -> Option<String> {
-        let system = self.system.version()?;
-        let flags = self.flags.lock();
-        let mode = etcd::last_value(&flags, "--read-mode")?;
-        (mode != "index")
-            .then(|| format!("{system} has no --read-mode {mode}: its reads always ask a majority"))
     }
 }
 

@@ -15,7 +15,7 @@ use raftlab_runner::play::play;
 use raftlab_runner::record::{Entry, Fact, Story};
 use raftlab_runner::recording::{Listener, PULSE_EVERY, Recording, SAMPLES_EVERY_US};
 use raftlab_runner::report::outages::last_worked_us;
-use raftlab_runner::simulated::simulate_with;
+use raftlab_runner::simulated::{Inputs, Limits, cluster_with, play_through};
 use raftlab_runner::{Report, Run, Setup};
 use tokio::runtime::Builder;
 use tokio::sync::{mpsc, watch};
@@ -59,7 +59,25 @@ pub(crate) fn playing() -> Drive<'static> {
 /// If the cluster does not start, or a file cannot be written.
 pub fn simulate(dir: &Path, setup: Setup, listener: Listener) -> Result<Report, Failure> {
     let file = RecordFile::create(dir)?;
-    conclude(dir, &file, simulate_with(setup, saving(&file, listener))?)
+    let cancel = Arc::new(AtomicBool::new(false));
+    let limits = Limits {
+        steps_max: u64::MAX,
+        cancel: Arc::clone(&cancel),
+    };
+    let inputs = Inputs::files(&dir.join(directory::JOURNALS));
+    let cluster = cluster_with(setup, saving(&file, listener), limits, inputs)?;
+
+    let recording = &cluster.run;
+    let run = std::thread::scope(|scope| {
+        // The watcher ends when the sender is dropped.
+        let (_is_playing, has_ended) = std::sync::mpsc::channel();
+        scope.spawn(move || limits::watch_simulation(recording, dir, &has_ended, &cancel));
+        play_through(&cluster)
+    })?;
+
+    // The checks need the memory that the servers have.
+    drop(cluster);
+    conclude(dir, &file, run)
 }
 
 /// Carries out a run on processes, judges it, and saves it in an existing directory. When the cluster is working, `drive`

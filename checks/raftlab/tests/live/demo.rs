@@ -7,30 +7,7 @@ use std::time::Duration;
 use raftlab_common::os::{self, Signal};
 
 use crate::EXIT_TIMEOUT;
-use crate::support::{Lab, is_running, wait_until};
-
-/// Sends a line to the server of the live page or to the control port, with further headers. Returns the whole response.
-fn ask(address: &str, request: &str, headers: &str, line: &str) -> String {
-    let mut server = TcpStream::connect(address).expect("a server");
-    let length = line.len();
-    let head = format!("{request} HTTP/1.0\r\nHost: {address}\r\nContent-Length: {length}");
-
-    // In one piece: a server that refuses a request before its body arrives would reset the connection.
-    let request = format!("{head}\r\n{headers}\r\n{line}");
-    server.write_all(request.as_bytes()).expect("a request");
-
-    let mut response = String::new();
-    server.read_to_string(&mut response).expect("a response");
-    response
-}
-
-/// Returns the address of the live page, and its token.
-fn page_of(demo: &mut Lab) -> (String, String) {
-    let heading = demo.read_until("#live=");
-    let (_, url) = heading.trim().rsplit_once("http://").expect("an address");
-    let (address, token) = url.split_once("/#live=").expect("a token");
-    (address.into(), token.into())
-}
+use crate::support::{Lab, ask, is_running, page_of, wait_until};
 
 /// Returns the address of the control port.
 fn control_port(lab: &Lab) -> String {

@@ -1,5 +1,6 @@
 //! Faults, membership changes and error messages of clusters of real processes.
 
+mod clicks;
 mod demo;
 mod etcd;
 mod hashicorp;

@@ -1,7 +1,8 @@
 //! A cluster of real processes, controlled with `raftlab` commands.
 
 use std::fs;
-use std::io::{BufRead, BufReader};
+use std::io::{BufRead, BufReader, Read, Write};
+use std::net::TcpStream;
 use std::path::{Path, PathBuf};
 use std::process::{Child, ChildStdout, Command, Output, Stdio};
 use std::sync::mpsc::channel;
@@ -279,4 +280,27 @@ pub fn guide_block(text: &str) -> String {
         .find(|block| block.contains(text))
         .expect("a guide has the block")
         .into()
+}
+
+/// Sends a line to the server of the live page or to the control port, with further headers. Returns the whole response.
+pub fn ask(address: &str, request: &str, headers: &str, line: &str) -> String {
+    let mut server = TcpStream::connect(address).expect("a server");
+    let length = line.len();
+    let head = format!("{request} HTTP/1.0\r\nHost: {address}\r\nContent-Length: {length}");
+
+    // In one piece: a server that refuses a request before its body arrives would reset the connection.
+    let request = format!("{head}\r\n{headers}\r\n{line}");
+    server.write_all(request.as_bytes()).expect("a request");
+
+    let mut response = String::new();
+    server.read_to_string(&mut response).expect("a response");
+    response
+}
+
+/// Returns the address of the live page, and its token.
+pub fn page_of(demo: &mut Lab) -> (String, String) {
+    let heading = demo.read_until("#live=");
+    let (_, url) = heading.trim().rsplit_once("http://").expect("an address");
+    let (address, token) = url.split_once("/#live=").expect("a token");
+    (address.into(), token.into())
 }

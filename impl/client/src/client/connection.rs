@@ -41,7 +41,7 @@ pub struct HttpRequest {
 }
 
 /// Parser for the body of a response whose status is not 200. Other systems have errors of their own.
-pub type ReadError = fn(status: u16, body: &[u8]) -> Option<ErrorDocument>;
+pub type ReadError = fn(body: &[u8]) -> Option<ErrorDocument>;
 
 /// Address of a server, and the open connection to it, if there is one.
 #[derive(Debug)]
@@ -294,7 +294,7 @@ impl Connection {
 
     fn error_reason(&self, status: u16, body: &[u8]) -> Reason {
         let server = self.server;
-        match (self.read_error)(status, body) {
+        match (self.read_error)(body) {
             Some(ErrorDocument {
                 code,
                 error,
@@ -312,7 +312,7 @@ impl Connection {
 }
 
 /// Parses the error of a raftlab server.
-pub fn read_error(_: u16, body: &[u8]) -> Option<ErrorDocument> {
+pub fn read_error(body: &[u8]) -> Option<ErrorDocument> {
     serde_json::from_slice(body).ok()
 }
 

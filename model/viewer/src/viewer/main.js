@@ -269,9 +269,9 @@ export class Viewer {
     });
   }
 
-  /** Counts the running voters in a group of servers, and says whether they are a quorum. */
+  /** Counts the voters of a group that can work, and says whether they are a quorum. */
   strengthOf(group) {
-    return this.#timeline.strengthAt(this.moment, group);
+    return this.#timeline.countAt(this.moment, group);
   }
 
   /**

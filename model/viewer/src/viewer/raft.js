@@ -80,21 +80,3 @@ export function majorityAvoiding(voters, others) {
   const outsidersFirst = voters.toSorted((a, b) => others.includes(a) - others.includes(b));
   return outsidersFirst.slice(0, quorum(voters)).sort();
 }
-
-/**
- * Returns how many of the `running` voters can fail, whichever they are, while one of the others
- * still reaches a quorum of this `size`. Returns -1 if none does now. No server passes on the
- * messages of another, so only direct links count, and they must work in both directions.
- * @param {string[]} running
- * @param {(from: string, to: string) => boolean} isCut
- */
-export function toleratedFailures(running, size, isCut) {
-  const partners = (name) => running.filter((other) => !isCut(name, other) && !isCut(other, name));
-  const reaches = running.map((name) => partners(name).length);
-  if (!reaches.some((reach) => reach >= size)) return -1;
-  if (reaches.every((reach) => reach === running.length)) return running.length - size;
-
-  const without = (failed) => running.filter((name) => name !== failed);
-  const afterFailures = running.map((failed) => toleratedFailures(without(failed), size, isCut));
-  return 1 + Math.min(...afterFailures);
-}

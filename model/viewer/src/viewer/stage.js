@@ -7,7 +7,7 @@ import { arrowhead, buttonRole, classes, html, svg } from "#viewer/dom.js";
 import { Path, RADIUS, onEllipse } from "#viewer/geometry.js";
 import { linkKey } from "#viewer/network.js";
 import { clamp } from "#viewer/numbers.js";
-import { isRetired, majorityAvoiding, quorum, toleratedFailures } from "#viewer/raft.js";
+import { isRetired, majorityAvoiding, quorum } from "#viewer/raft.js";
 import {
   VOTES_POSITION,
   WARNING_POSITION,
@@ -146,7 +146,7 @@ export class Stage {
     this.#obstacles = [...positions.values()].map((position) => ({ ...position, ...SERVER_SIZE }));
 
     this.#drawServers(states, faults);
-    this.#drawQuorum(groups, cutLinks);
+    this.#drawQuorum(groups);
     // A preview leaves the links as they are, so that nobody takes it for a partition.
     this.#drawLinks(connected, faults, cutLinks);
     if (this.#timeline.hasClock) this.#client.draw(moment, positions, this.#area.left);
@@ -200,21 +200,12 @@ export class Stage {
    * Writes the line about the size of the quorum. During a partition, also outlines each group of
    * servers, and says whether it has a quorum.
    */
-  #drawQuorum(groups, cutLinks) {
-    const voters = this.#timeline.votersAt(this.moment);
-    const strengths = groups.map((group) => this.#timeline.strengthAt(this.moment, group));
-    const isSplitBrain = strengths.filter(({ hasQuorum }) => hasQuorum).length > 1;
-    const whole = this.#timeline.strengthAt(this.moment, this.#timeline.servers);
-    const awake = whole.running.filter(
-      (name) => this.#timeline.states[this.moment][name].status !== "paused",
-    );
-    const spare = toleratedFailures(awake, quorum(voters), (from, to) =>
-      cutLinks.has(linkKey(from, to)),
-    );
-    this.#voterCount.classList.toggle("rv-alarm", isSplitBrain || spare < 0);
-    const words = isSplitBrain
-      ? ["The groups disagree about the voters"]
-      : quorumText(voters, { running: whole.running, spare });
+  #drawQuorum(groups) {
+    const whole = this.#timeline.quorumAt(this.moment);
+    const counts = groups.map((group) => this.#timeline.countAt(this.moment, group));
+    const isSplitBrain = counts.filter(({ hasQuorum }) => hasQuorum).length > 1;
+    this.#voterCount.classList.toggle("rv-alarm", isSplitBrain || whole.tolerates === null);
+    const words = isSplitBrain ? ["The groups disagree about the voters"] : quorumText(whole);
     this.#voterCount.replaceChildren(...words);
     if (this.#preview) this.#voterCount.textContent = "Preview: this partition is not made yet";
 
@@ -226,10 +217,10 @@ export class Stage {
     }
 
     for (const [index, group] of groups.entries()) {
-      const { running, hasQuorum, text } = strengths[index];
+      const { able, hasQuorum, text } = counts[index];
       const look = this.#introduced.has("quorum") && (hasQuorum ? "rv-majority" : "rv-minority");
-      if (running.length > 0) {
-        this.#quorumLine.append(html("span", { class: look }, `${running.join(" ")}: ${text}`));
+      if (able.length > 0) {
+        this.#quorumLine.append(html("span", { class: look }, `${able.join(" ")}: ${text}`));
       }
       this.#drawIsland(group, look);
     }
@@ -434,12 +425,18 @@ function linkFault(from, to, faults, cutLinks) {
   return newest ? { look: "rv-faulty", text: newest.tag } : null;
 }
 
-/** Returns the parts of the line about the quorum. `spare` is the result of `toleratedFailures`. */
-function quorumText(voters, { running, spare }) {
+/**
+ * Returns the parts of the line about the quorum.
+ * @param {import("#viewer/stream.js").Quorum} strength
+ */
+function quorumText({ voters, unable, tolerates: spare }) {
   if (voters.length === 0) return [];
-  const down = voters.length - running.length;
-  const size = `${counted(voters.length, "voter")}${down > 0 ? `, ${down} down` : ""}`;
-  if (spare < 0) return [`${size} · no majority, so no write can be confirmed`];
+  const absences = ["down", "paused", "stalled"].flatMap((why) => {
+    const count = voters.filter((name) => unable[name] === why).length;
+    return count > 0 ? [`${count} ${why}`] : [];
+  });
+  const size = [counted(voters.length, "voter"), ...absences].join(", ");
+  if (spare === null) return [`${size} · no majority, so no write can be confirmed`];
 
   const failure = spare < voters.length - quorum(voters) ? "further failure" : "failure";
   const tolerated = spare > 0 ? counted(spare, failure) : `no ${failure}`;

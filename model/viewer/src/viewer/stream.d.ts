@@ -55,6 +55,8 @@ cut?: Array<[string, string]>, }
 
 export type Grounds = { "kind": "terms", sender: string, theirs: number, own: number, } | { "kind": "earlier-vote", candidate: string, chosen: string, term: number, } | { "kind": "leader", candidate: string, leader: string, } | { "kind": "last-entries", ends: Ends, } | { "kind": "entries", theirs: Cell, own: Cell, } | { "kind": "votes", tally: Tally, ends: Ends | null, } | { "kind": "copies", tally: Tally, index: number, entry_term: number, term: number, write: string | null, } | { "kind": "heartbeats", tally: Tally, } | { "kind": "lease" } | { "kind": "change", from: number, to: number, } | { "kind": "retry", follower: string, previous: Cell, } | { "kind": "voters", theirs: Array<string>, own: Array<string>, };
 
+export type Inability = "down" | "paused" | "stalled";
+
 export type Kind = "deliver" | "drop" | "timeout" | "client" | "refusal" | "disk" | "crash" | "restart" | "fault" | "role" | "commit" | "truncate" | "violation" | "other";
 
 export interface LogEntry {
@@ -97,6 +99,12 @@ export type PeriodKind = "fsync" | "lease" | "promise";
 export interface Progress {
 matched: number,
 next: number, }
+
+export interface Quorum {
+from: number,
+voters: Array<string>,
+unable: { [key in string]: Inability },
+tolerates: number | null, }
 
 export interface Request {
 client: number,
@@ -149,6 +157,7 @@ initial: { [key in string]: ServerState },
 in_flight?: Array<Message>,
 events: Array<StreamEvent>,
 faults?: Array<Fault>,
+quorums?: Array<Quorum>,
 curves?: Array<Curve>,
 notes?: Array<string>,
 details?: Array<Detail>, }

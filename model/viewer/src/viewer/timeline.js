@@ -19,6 +19,9 @@ import { writeText } from "#viewer/words.js";
 const LOAD_COMMITS = 5;
 const LOAD_WINDOW_US = 500_000;
 
+/** The strength of a stream that tells none, such as that of a single server. */
+const NO_QUORUM = { from: 0, voters: [], unable: {}, tolerates: 0 };
+
 export class Timeline {
   /** @type {StreamEvent[]} */
   events;
@@ -68,13 +71,14 @@ export class Timeline {
   }
 
   /**
-   * Takes the faults and curves of a stream, and its events after a moment. The events up to that
-   * moment stay.
+   * Takes the faults, quorums and curves of a stream, and its events after a moment. The events up
+   * to that moment stay.
    * @param {Stream} stream
    */
-  update({ events, faults = [], curves = [], heartbeatsFrom = 0 }, moment) {
+  update({ events, faults = [], quorums = [], curves = [], heartbeatsFrom = 0 }, moment) {
     this.heartbeatsFrom = heartbeatsFrom;
     this.faults = faults;
+    this.quorums = quorums;
     this.curves = curves;
 
     // Events cannot be undone, so to drop some, start again with those that stay.
@@ -306,16 +310,21 @@ export class Timeline {
     return newest?.voters ?? [];
   }
 
-  /** Counts the running voters in a group of servers, and says whether they are a quorum. */
-  strengthAt(moment, group) {
+  /** Returns the strength of the cluster, as the lab has analysed it. */
+  quorumAt(moment) {
+    const time = this.time(moment);
+    return this.quorums.findLast(({ from }) => from <= time) ?? NO_QUORUM;
+  }
+
+  /** Counts the voters of a group that the lab finds able to work, against the size of a quorum. */
+  countAt(moment, group) {
     // The groups disagree about the voters if a membership change has reached only one of them.
     const voters = this.votersAt(moment, group);
-    const running = group.filter(
-      (name) => voters.includes(name) && this.states[moment][name].status !== "down",
-    );
-    const hasQuorum = running.length >= quorum(voters);
-    const text = `${running.length} of ${voters.length}, ${hasQuorum ? "a quorum" : "no quorum"}`;
-    return { running, hasQuorum, text };
+    const { unable } = this.quorumAt(moment);
+    const able = group.filter((name) => voters.includes(name) && !unable[name]);
+    const hasQuorum = able.length >= quorum(voters);
+    const text = `${able.length} of ${voters.length}, ${hasQuorum ? "a quorum" : "no quorum"}`;
+    return { able, hasQuorum, text };
   }
 
   /** Returns whether a server has restarted, and has not yet learned again what is committed. */

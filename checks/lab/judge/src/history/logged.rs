@@ -5,7 +5,7 @@
 //! has acknowledged, all are the history's operation. Otherwise all of them are added. An acknowledged write may then appear
 //! twice, which is harmless: both copies can take effect at the same moment.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Action, History, Operation, Outcome};
 
@@ -77,8 +77,11 @@ impl History {
             // client's write.
             let is_counted = operation.is_done()
                 || (operation.outcome == Outcome::Failed && is_unique(operation));
-            if is_counted && let Some(written) = signature(operation) {
-                *surplus.entry(written).or_default() -= 1;
+            if is_counted
+                && let Some(count) =
+                    signature(operation).and_then(|written| surplus.get_mut(&written))
+            {
+                *count -= 1;
             }
         }
         surplus.retain(|_, count| *count > 0);
@@ -96,15 +99,15 @@ impl History {
 
         // If a write with an unknown outcome took effect, it is in the log, and has just been added from there. Remove
         // the original, so that it cannot take effect twice.
-        let is_replaced = |operation: &Operation| {
-            operation.outcome == Outcome::Unknown
-                && signature(operation).is_some_and(|written| surplus.contains_key(&written))
-        };
-        let kept = self
-            .operations
-            .iter()
-            .filter(|operation| !is_replaced(operation));
-        self.operations = kept.chain(&added).cloned().collect();
+        let in_log = log.iter().map(LoggedWrite::signature);
+        let in_surplus: BTreeSet<_> = in_log
+            .filter(|written| surplus.contains_key(written))
+            .collect();
+        self.operations.retain(|operation| {
+            operation.outcome != Outcome::Unknown
+                || signature(operation).is_none_or(|written| !in_surplus.contains(&written))
+        });
+        self.operations.extend_from_slice(&added);
         added
     }
 }

@@ -12,12 +12,17 @@ use super::figures::Digest;
 /// Number of recent entries that are kept in full. A server that compacts its log holds fewer than this.
 pub const RECENT_MAX: usize = 1 << 17;
 
+/// Size of the commands in bytes from which fewer entries are kept in full.
+const RECENT_BYTES_MAX: usize = 512 << 20;
+
 /// Every entry that any state machine applied, by index, from 1.
 #[derive(Debug, Default)]
 pub struct AppliedLog {
     summaries: Vec<Summary>,
     /// The last entries, in full.
     recent: VecDeque<Entry>,
+    /// Size of their commands.
+    recent_bytes: usize,
     /// Cluster configurations among the applied entries, by log index.
     memberships: BTreeMap<Index, Arc<Membership>>,
 }
@@ -52,8 +57,9 @@ impl AppliedLog {
         });
 
         self.recent.push_back(entry.clone());
-        if self.recent.len() > RECENT_MAX {
-            self.recent.pop_front();
+        self.recent_bytes += command_bytes(entry);
+        while self.recent.len() > RECENT_MAX || self.recent_bytes > RECENT_BYTES_MAX {
+            self.recent_bytes -= self.recent.pop_front().as_ref().map_or(0, command_bytes);
         }
         if let Payload::Membership(members) = &entry.payload {
             self.memberships.insert(entry.id.index, Arc::clone(members));
@@ -130,6 +136,13 @@ impl AppliedHistory for AppliedLog {
         summary.is_some_and(|summary| {
             summary.term == entry.id.term && summary.payload == fingerprint(&entry.payload)
         })
+    }
+}
+
+fn command_bytes(entry: &Entry) -> usize {
+    match &entry.payload {
+        Payload::Command(command) => command.0.len(),
+        Payload::Noop | Payload::Membership(_) => 0,
     }
 }
 

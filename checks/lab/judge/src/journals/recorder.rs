@@ -1,16 +1,14 @@
 //! Journals in memory, for simulated runs.
 
 use std::collections::BTreeMap;
-use std::path::Path;
+use std::mem;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::{io, mem};
 
 use parking_lot::Mutex;
-use raftlab_core::{Body, Config, DiskIo, Durable, Effects, Input, Raft, Rule, ServerId, Time};
+use raftlab_core::{Body, Config, DiskIo, Durable, Effects, Input, Raft, ServerId, Time};
 use raftlab_replica::replica::Observer;
-use raftlab_replica::storage::wal::Identity;
-use raftlab_replica::telemetry::journal::{CoreConfig, CoreStart, Journal, Record, RecordedInput};
+use raftlab_replica::telemetry::journal::{CoreConfig, CoreStart, Record, RecordedInput};
 
 use super::Journals;
 
@@ -113,75 +111,4 @@ impl Observer for Incarnation {
     fn output_taken(&mut self) {
         self.edit(0, |records| records.push(Record::Output));
     }
-}
-
-impl Journals {
-    /// Writes journals that are in memory to `dir`, as the files that real servers of this `cluster` write. Files also
-    /// hold the outcome of each step, so the steps are repeated, with the rule `without` disabled.
-    ///
-    /// # Errors
-    ///
-    /// Fails if a file cannot be written.
-    pub fn save(&self, dir: &Path, cluster: u128, without: Option<Rule>) -> io::Result<()> {
-        let Journals::Records(servers) = self else {
-            return Ok(());
-        };
-        for (&server, incarnations) in servers {
-            for records in incarnations {
-                save(records, dir, Identity { cluster, server }, without)?;
-            }
-        }
-        Ok(())
-    }
-}
-
-/// Writes the journal of one incarnation, by repeating its steps under the observer that a real server has.
-fn save(
-    records: &[Record],
-    dir: &Path,
-    identity: Identity,
-    without: Option<Rule>,
-) -> io::Result<()> {
-    let [Record::CoreStart(start), records @ ..] = records else {
-        return Ok(());
-    };
-
-    // The journal reads its times from a clock that follows the records.
-    let real = Arc::new(AtomicU64::new(start.real_time));
-    let clock = Arc::clone(&real);
-    let (journal, mut observer) =
-        Journal::create_with_clock(dir, identity, move || clock.load(Ordering::Relaxed))?;
-
-    // Recover the core as the incarnation did, with the same rule disabled. Otherwise the steps could have other
-    // effects.
-    let mut config = start
-        .config
-        .config(identity.server)
-        .map_err(io::Error::other)?;
-    if let Some(rule) = without {
-        config = config.without(rule);
-    }
-    observer.before_recovery(&config, start.config.disk_io, &start.durable);
-    let (mut raft, effects) = Raft::recover(config, start.durable.clone());
-    observer.after_step(&raft, &effects);
-
-    for record in records {
-        match record {
-            Record::Step(step, _) => {
-                real.store(step.real_time, Ordering::Relaxed);
-                observer.before_step(step.now, &step.input);
-                let effects = raft.step(step.now, step.input.clone());
-                observer.after_step(&raft, &effects);
-            }
-            Record::Unfinished(step) => {
-                real.store(step.real_time, Ordering::Relaxed);
-                observer.before_step(step.now, &step.input);
-                // Return without closing the journal: when it is dropped, it marks its last step as unfinished.
-                return Ok(());
-            }
-            Record::Output => observer.output_taken(),
-            Record::CoreStart(_) | Record::End { .. } => {}
-        }
-    }
-    journal.close()
 }

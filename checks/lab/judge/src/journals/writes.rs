@@ -4,6 +4,7 @@ use std::collections::{BTreeSet, HashSet};
 
 use raftlab_core::{Entry, Payload, Sequence, SessionId, Term};
 use raftlab_replica::store::{Applied, Bytes, Command, Operation, Response, Store};
+use raftlab_workload::operation::abridged;
 
 use super::applied_log::fingerprint;
 use crate::history::LoggedWrite;
@@ -134,13 +135,14 @@ fn write_in(entry: &Entry) -> Option<u64> {
     ))
 }
 
-/// Returns the value that an operation writes, or `None` if it deletes its key.
+/// Returns the value that an operation writes, as a history has it. `None` if it deletes its key.
 fn new_value(operation: &Operation) -> Option<String> {
-    match operation {
-        Operation::Put { value, .. } => Some(text(value)),
-        Operation::Delete { .. } => None,
-        Operation::CompareAndSwap { value, .. } => value.as_ref().map(text),
-    }
+    let value = match operation {
+        Operation::Put { value, .. } => value,
+        Operation::Delete { .. } => return None,
+        Operation::CompareAndSwap { value, .. } => value.as_ref()?,
+    };
+    Some(abridged(text(value)))
 }
 
 fn text(bytes: &Bytes) -> String {

@@ -111,43 +111,6 @@ fn journals_in_memory_give_the_same_report_as_files() {
 }
 
 #[test]
-fn saved_journals_have_the_outcomes_that_the_servers_recorded() {
-    for (name, rule) in [
-        ("saved-whole", None),
-        ("saved-broken", Some(Rule::OneVotePerTerm)),
-    ] {
-        let mut cluster = run(name, rule);
-        cluster.stop();
-        let recorded = read(cluster.dir());
-        let dir = scratch(&format!("{name}-again"));
-        journals::Journals::Records(without_outcomes(recorded.clone()))
-            .save(&dir, 7, rule)
-            .unwrap();
-
-        let steps = |mut journals: Journals| {
-            journals
-                .values_mut()
-                .flatten()
-                .for_each(|all| all.retain(|record| !matches!(record, Record::End { .. })));
-            journals
-        };
-        assert_eq!(steps(read(&dir)), steps(recorded), "{name}");
-        let saved = validate(
-            &dir,
-            &Options {
-                without: rule,
-                ..Options::default()
-            },
-        );
-        assert_eq!(
-            comparable(&saved),
-            comparable(&cluster.validate(rule)),
-            "{name}"
-        );
-    }
-}
-
-#[test]
 fn outcomes_reveal_a_different_core_one_step_earlier_than_its_disk() {
     let mut cluster = run("memory-other", Some(Rule::OneVotePerTerm));
     cluster.stop();

@@ -40,6 +40,11 @@ pub async fn inject(
 ) -> Result<(), Failure> {
     // The turn is a lock. Hold it until this function returns, so that faults are injected one at a time.
     let _turn = cluster.backend.take_turn().await;
+    if cluster.run.is_ending() {
+        return Err(Failure::data(
+            "the run is ending: no fault can be injected any more",
+        ));
+    }
 
     // Replace roles such as `leader` by the servers that have them now.
     let leader_timeout = match insistence {

@@ -47,10 +47,6 @@ pub async fn measure(cluster: &Cluster, measure: &Measure) -> Result<(), Failure
             "other clients are running and would skew the result: use `stop-load` first",
         ));
     }
-    if let Some(why) = backend.cannot_measure() {
-        run.add(Fact::Note(format!("skipped: {why}")));
-        return Ok(());
-    }
     write_missing_keys(cluster, load).await?;
 
     let began_us = run.now();

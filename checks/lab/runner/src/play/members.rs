@@ -54,6 +54,7 @@ async fn add(cluster: &Cluster, server: ServerId) -> Result<(), Failure> {
     cluster.add(server)?;
     let is_added_first = cluster.backend.adds_before_start();
     if !is_added_first {
+        let _turn = cluster.backend.take_turn().await;
         cluster.start(server, ChangeKind::Joining).await?;
     }
 
@@ -68,6 +69,7 @@ async fn add(cluster: &Cluster, server: ServerId) -> Result<(), Failure> {
     if is_added_first {
         // A new etcd server exits if the member that it asks does not know it yet.
         await_known_by_all(cluster, &name).await;
+        let _turn = cluster.backend.take_turn().await;
         cluster
             .start(server, ChangeKind::Started(Vec::new()))
             .await?;
@@ -130,6 +132,8 @@ async fn remove(cluster: &Cluster, server: ServerId) -> Result<(), Failure> {
     repeat_until_done(cluster, &format!("removing {server}"), next).await?;
     record(cluster, server, ChangeKind::Removed);
 
+    // No fault may end or restart the process meanwhile.
+    let _turn = cluster.backend.take_turn().await;
     if cluster.backend.is_up(server) {
         cluster.stop(server, StopMode::AtOnce).await?;
     }

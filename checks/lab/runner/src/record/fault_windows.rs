@@ -154,13 +154,6 @@ impl FaultWindow {
     }
 
     /// Returns the links that the fault cuts: sender and receiver.
-    pub(crate) fn cut_links(&self, record: &Record) -> Vec<(String, String)> {
-        self.cut_ids(record)
-            .iter()
-            .map(|(from, to)| (from.to_string(), to.to_string()))
-            .collect()
-    }
-
     pub(crate) fn cut_ids(&self, record: &Record) -> Vec<(ServerId, ServerId)> {
         let Some(fault) = self.change.fault() else {
             return Vec::new();

@@ -121,7 +121,8 @@ impl Recording {
         self.add_to_history(operation);
     }
 
-    fn add_to_history(&self, operation: Operation) {
+    fn add_to_history(&self, mut operation: Operation) {
+        operation.abridge();
         if operation.is_done() {
             let mut clients = self.clients.lock();
             clients.last_done_start_us = clients.last_done_start_us.max(operation.start_us);

@@ -6,6 +6,7 @@ use raftlab_monitoring::{Sample, Second, Span};
 use raftlab_workload::operation::Operation;
 use serde::Serialize;
 
+use super::conditions::Conditions;
 use super::configurations::{Configuration, configurations};
 use super::failovers::{Failover, failovers};
 use super::outages::{Outage, outages};
@@ -94,11 +95,7 @@ pub struct Clients {
 impl Analysis {
     /// Derives from the facts of a run what its report shows: who led when, why leaders changed, and all figures.
     pub fn of(record: &Record) -> Analysis {
-        let names = record.server_names();
-        let timelines: Vec<_> = names
-            .iter()
-            .map(|server| timeline(record, server))
-            .collect();
+        let timelines = timelines(record);
         let leaderships = leaderships(&timelines);
         let servers = timelines
             .iter()
@@ -108,7 +105,11 @@ impl Analysis {
         let fault_windows = fault_windows(record);
         let configurations = configurations(record);
         let election_timeout_us = record.election_timeout_us(record.start_us);
-        let failovers = failovers(record, &leaderships, &fault_windows, &configurations);
+        let failovers = failovers(
+            &Conditions::new(record, &leaderships, &fault_windows),
+            &leaderships,
+            &fault_windows,
+        );
 
         // A scenario's expectations refer to its single requests, so all are kept. Of a run that a person controls,
         // only the first ones are shown.
@@ -133,20 +134,12 @@ impl Analysis {
 
         // The outages are derived from the other results, so they come last.
         analysis.outages = outages(record, &analysis);
-
-        // A leader that resigns for lack of a majority gives only that reason. The outage tells which faults are behind it.
-        for failover in &mut analysis.failovers {
-            let outage = analysis
-                .outages
-                .iter()
-                .find(|outage| outage.span.covers(failover.at_us));
-            let cause = outage.and_then(|outage| outage.cause.as_ref());
-            if let Some(cause) = cause.filter(|_| failover.fault.is_none() && !failover.is_planned)
-            {
-                failover.cause = cause.describe(record);
-            }
-        }
         analysis
+    }
+
+    /// Returns what the faults have done to the cluster at each moment.
+    pub(super) fn conditions<'a>(&'a self, record: &'a Record) -> Conditions<'a> {
+        Conditions::new(record, &self.leaderships, &self.fault_windows)
     }
 
     /// Returns the length of the longest outage in microseconds, or 0 if there was none.
@@ -177,6 +170,15 @@ impl Analysis {
             .rfind(|(named, _)| named == name)
             .map(|(_, request)| request)
     }
+}
+
+/// Returns the roles of all servers over time.
+pub(super) fn timelines(record: &Record) -> Vec<Timeline> {
+    let names = record.server_names();
+    names
+        .iter()
+        .map(|server| timeline(record, server))
+        .collect()
 }
 
 /// Returns the roles of a server over time. Besides events and samples, it uses the recorded

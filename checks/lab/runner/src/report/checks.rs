@@ -6,12 +6,12 @@ use raftlab_common::format::{counted, grouped, seconds};
 use raftlab_common::{Verdict, micros};
 use raftlab_judge::history::HistoryReport;
 use raftlab_judge::journals::{brief, write_fingerprint};
-use raftlab_monitoring::{Monitoring, Sample, Span};
+use raftlab_monitoring::Span;
 use raftlab_replica::telemetry::role::Role;
 use raftlab_scenario::REQUEST_TIMEOUT;
 use raftlab_workload::operation::{Action, Operation, Outcome};
 
-use super::{Analysis, Check, CheckResult, Replay, expected_failures};
+use super::{Analysis, Check, CheckResult, Replay, counters, expected_failures};
 use crate::record::{Change, Fact, Record, Samples, ServerFailure};
 use crate::recording::describe_gap;
 
@@ -41,9 +41,9 @@ pub fn all(
 
     // Safety, by what monitoring has seen.
     results.push(leaders(record));
-    results.push(terms(record));
+    results.push(counters::terms(record));
     if record.setup.samples != Samples::None {
-        results.push(commits(record));
+        results.push(counters::commits(record));
     }
 
     // Whether the run has tested anything, and whether its processes behaved.
@@ -240,152 +240,6 @@ fn leaders(record: &Record) -> CheckResult {
     }
 }
 
-/// The term that a server was seen in.
-struct TermReading<'a> {
-    server: &'a str,
-    at_us: u64,
-    term: u64,
-}
-
-/// Checks that the term of a server never decreases, not even by a restart, unless its disk was replaced.
-fn terms(record: &Record) -> CheckResult {
-    let check = Check::Property("terms never decrease");
-    let Monitoring {
-        events, samples, ..
-    } = &record.monitoring;
-    if events.is_empty() && samples.is_empty() {
-        return unseen(check);
-    }
-
-    // Events and samples arrive on different connections, and may overtake each other. So each list is checked by itself.
-    let in_events = events.iter().map(|line| TermReading {
-        server: &line.event.server,
-        at_us: line.at_us,
-        term: line.event.term,
-    });
-    let in_samples = samples.iter().filter_map(|sample| {
-        Some(TermReading {
-            server: &sample.server,
-            at_us: sample.at_us,
-            term: sample.term?,
-        })
-    });
-    let decrease = term_decrease(record, in_events).or_else(|| term_decrease(record, in_samples));
-    if let Some(message) = decrease {
-        return check.result(Verdict::Violated, message);
-    }
-
-    let events = grouped(events.len() as u64);
-    let samples = grouped(samples.len() as u64);
-    check.passed(format!("in {events} events and {samples} samples"))
-}
-
-/// Looks for a server whose term decreases from one reading to the next, and describes the first case. A decrease is
-/// allowed across a change that [may lose the term](may_lose_term).
-fn term_decrease<'a>(
-    record: &Record,
-    readings: impl Iterator<Item = TermReading<'a>>,
-) -> Option<String> {
-    let losses: Vec<_> = record
-        .changes
-        .iter()
-        .filter(|change| may_lose_term(record, change))
-        .collect();
-
-    let mut previous_terms = BTreeMap::new();
-    for TermReading {
-        server,
-        at_us,
-        term,
-    } in readings
-    {
-        let mut earlier_losses = losses
-            .iter()
-            .filter(|loss| loss.at_us <= at_us && loss.is_at(server));
-        let loss_count = earlier_losses.clone().count();
-        // Skip a reading from the very moment of a loss: it may have been taken before the loss or after it.
-        if earlier_losses.any(|loss| loss.at_us == at_us) {
-            continue;
-        }
-
-        // Only readings after the same number of losses can be compared.
-        if let Some(previous) = previous_terms.insert((server, loss_count), term)
-            && term < previous
-        {
-            let time = time(record, at_us);
-            return Some(format!(
-                "{server} went from term {previous} to term {term} at {time}"
-            ));
-        }
-    }
-    None
-}
-
-/// Returns whether a server may have a lower term after this change than it has reported before.
-fn may_lose_term(record: &Record, change: &Change) -> bool {
-    // Our servers report a term before it is durable, so they may return with a lower one after their process ends.
-    // Allowing that here hides nothing: the replay of the journals knows which term was durable, and a run without
-    // journals is incomplete anyway.
-    let ends_our_server =
-        record.setup.system.is_none() && (change.crashed.is_some() || change.is_stop());
-    ends_our_server || change.replaces_disk()
-}
-
-/// Checks that commitIndex never decreases while a process runs. After a restart it starts from the snapshot.
-fn commits(record: &Record) -> CheckResult {
-    let check = Check::Property("commitIndex never decreases");
-    let has_commit = |sample: &Sample| sample.commit.is_some();
-    if !record.monitoring.samples.iter().any(has_commit) {
-        return unseen(check);
-    }
-
-    for (before, after) in successive(record, has_commit) {
-        let from = before.commit.unwrap_or(0);
-        let to = after.commit.unwrap_or(0);
-        if to < from
-            && !is_another_process(before, after)
-            && !is_ended_between(record, before, after)
-        {
-            let time = time(record, after.at_us);
-            let message = format!("{} went from {from} to {to} at {time}", after.server);
-            return check.result(Verdict::Violated, message);
-        }
-    }
-    check.passed("in the samples of every incarnation")
-}
-
-/// Returns all pairs of consecutive samples of one server, the earlier sample first. Only samples for which `counts`
-/// holds are considered.
-fn successive(record: &Record, counts: fn(&Sample) -> bool) -> Vec<(&Sample, &Sample)> {
-    let mut previous = BTreeMap::new();
-    let mut pairs = Vec::new();
-    for sample in &record.monitoring.samples {
-        if counts(sample)
-            && let Some(before) = previous.insert(&sample.server, sample)
-        {
-            pairs.push((before, sample));
-        }
-    }
-    pairs
-}
-
-/// Returns whether the server was restarted between two samples: a process's CPU time never decreases.
-fn is_another_process(before: &Sample, after: &Sample) -> bool {
-    after
-        .cpu_seconds
-        .zip(before.cpu_seconds)
-        .is_some_and(|(after, before)| after < before)
-}
-
-/// Returns whether the server was killed, stopped or started between two samples. A stopping server may still answer once.
-fn is_ended_between(record: &Record, before: &Sample, after: &Sample) -> bool {
-    let mut between = record
-        .changes
-        .iter()
-        .filter(|change| (before.at_us..=after.at_us).contains(&change.at_us));
-    between.any(|change| change.is_at(&before.server) && (change.is_down() || change.is_start()))
-}
-
 /// Checks that every process started, ran and stopped as it was told, unless a fault kept it from that.
 fn processes(record: &Record, analysis: &Analysis) -> CheckResult {
     let check = Check::Processes;
@@ -400,13 +254,8 @@ fn processes(record: &Record, analysis: &Analysis) -> CheckResult {
         };
     }
 
-    // A restart that the run knows nothing of shows only in the samples.
-    for (before, after) in successive(record, |sample| sample.reachable) {
-        if is_another_process(before, after) && !is_ended_between(record, before, after) {
-            let time = time(record, after.at_us);
-            let message = format!("{} restarted before {time} without a command", after.server);
-            return check.result(Verdict::Error, message);
-        }
+    if let Some(message) = counters::unknown_restart(record) {
+        return check.result(Verdict::Error, message);
     }
     if record.monitoring.samples.is_empty() && record.setup.samples != Samples::None {
         return unseen(check);
@@ -537,11 +386,11 @@ fn panics(record: &Record) -> CheckResult {
 }
 
 /// Returns the result of a check for which there is no data.
-fn unseen(check: Check) -> CheckResult {
+pub(super) fn unseen(check: Check) -> CheckResult {
     check.result(Verdict::Vacuous, "no server ever answered")
 }
 
 /// Formats a moment as the time since the start of the run.
-fn time(record: &Record, at_us: u64) -> String {
+pub(super) fn time(record: &Record, at_us: u64) -> String {
     seconds(record.since_start(at_us))
 }

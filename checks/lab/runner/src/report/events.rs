@@ -451,6 +451,7 @@ pub fn fault(record: &Record, window: &FaultWindow) -> stream::Fault {
         FaultKind::Link | FaultKind::Disk | FaultKind::Clock => Some(Fault::Heal),
     };
 
+    let cut = window.cut_ids(record).into_iter();
     stream::Fault {
         kind: kind.to_string(),
         from: record.since_start(span.from_us),
@@ -462,7 +463,9 @@ pub fn fault(record: &Record, window: &FaultWindow) -> stream::Fault {
             Some(Fault::Skew { percent, .. }) => Some(*percent),
             _ => None,
         },
-        cut: window.cut_links(record),
+        cut: cut
+            .map(|(from, to)| (from.to_string(), to.to_string()))
+            .collect(),
         servers: servers.iter().map(ToString::to_string).collect(),
     }
 }

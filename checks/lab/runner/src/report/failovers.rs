@@ -1,17 +1,17 @@
 //! Changes of leader, each with its cause.
 //!
-//! The crash of a leader is the cause of the next election. Any other fault is the cause only if it was in force when
-//! the candidate stopped hearing from the leader, and if it explains that silence. A slow disk must also show in the
-//! samples. Without such a fault, the servers' own reason is the cause.
+//! The crash of a leader is the cause of the next election. Other faults are the cause only if the
+//! [condition](super::conditions) of the cluster, when the candidate stopped hearing from the leader, explains that
+//! silence. A slow disk must also show in the samples. Without such faults, the servers' own reason is the cause.
 
-use raftlab_common::format::float;
 use raftlab_monitoring::roles::Leadership;
 use raftlab_monitoring::{EventLine, Span};
 use raftlab_replica::telemetry::role::{Role, RoleReason};
-use raftlab_scenario::{Command, Fault};
+use raftlab_scenario::Fault;
 use serde::Serialize;
 
-use super::configurations::Configuration;
+use super::causes::names;
+use super::conditions::{Condition, Conditions, Damage, Loss, Part};
 use crate::record::fault_windows::{FaultKind, FaultWindow};
 use crate::record::{Change, Record};
 
@@ -25,8 +25,10 @@ pub struct Failover {
     /// Time at which the old leader lost its followers: that of the fault if it cut them off, otherwise the end of the
     /// leadership. On the monotonic clock, in microseconds.
     pub at_us: u64,
-    /// Index in [`Record::changes`] of the fault that is the cause. `None` if the cause is no fault.
+    /// The last of [`faults`](Failover::faults), which has tipped the balance.
     pub fault: Option<usize>,
+    /// Indexes in [`Record::changes`] of the faults that are the cause together. Empty if the cause is no fault.
+    pub faults: Vec<usize>,
     /// True if that fault took the followers from the leader, and did not only make a candidate time out.
     pub is_direct: bool,
     /// True if the old leader has handed over, or has removed itself.
@@ -47,18 +49,17 @@ impl Failover {
 }
 
 /// Returns all changes of leader, ordered by term.
-pub fn failovers(
-    record: &Record,
+pub(super) fn failovers(
+    conditions: &Conditions<'_>,
     leaderships: &[Leadership],
     windows: &[FaultWindow],
-    configurations: &[Configuration],
 ) -> Vec<Failover> {
     let mut failovers = Vec::new();
     for next in leaderships {
         let earlier = leaderships.iter().filter(|led| led.term < next.term);
         if let Some(previous) = earlier.max_by_key(|led| led.term) {
-            let election = Election::new(record, previous, next);
-            failovers.push(election.failover(next, windows, configurations));
+            let election = Election::new(conditions.record, previous, next);
+            failovers.push(election.failover(next, windows, conditions));
         }
     }
     // With slow disks, a candidate can win its term after another has won the next.
@@ -81,6 +82,7 @@ fn loss_of_last_leader(leaderships: &[Leadership], windows: &[FaultWindow]) -> O
         term: last.term,
         at_us: window.span.from_us,
         fault: Some(window.index),
+        faults: vec![window.index],
         is_direct: true,
         is_planned: false,
         cause: format!("`{}`", window.change),
@@ -95,17 +97,6 @@ fn crash_of<'w>(leadership: &Leadership, windows: &'w [FaultWindow]) -> Option<&
             && window.change.is_at(&leadership.server)
             && window.span.from_us == leadership.span.until_us
     })
-}
-
-/// Returns a change as the scenario has written it, in backticks. A server's stop can be a part of a command such as
-/// `restart all`.
-pub(super) fn quoted(record: &Record, change: &Change) -> String {
-    match record.command_of(change) {
-        Some(command @ (Command::Restart { .. } | Command::Fault(Fault::MoveLog { .. }))) => {
-            format!("`{command}`")
-        }
-        _ => format!("`{change}`"),
-    }
 }
 
 /// An election that ended a leadership.
@@ -127,8 +118,8 @@ struct Election<'a> {
     timeout_us: u64,
 }
 
-/// Way in which a fault kept the candidate from hearing the leader. The order matters: an earlier variant is preferred.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+/// Way in which faults kept the candidate from hearing the leader.
+#[derive(Clone, Copy, PartialEq, Eq)]
 enum Effect {
     /// A majority heard nothing from the leader.
     LeaderSilent,
@@ -165,11 +156,15 @@ impl<'a> Election<'a> {
             _ => next.term,
         };
 
-        // Find the first candidate of that term. If `next` won the term, only its own candidacy counts. Without such an
-        // event, the election of `next` takes its place.
+        // Find the first candidate of that term. If `next` won the term, only its own candidacy counts, unless the old
+        // leader names another server. Without such an event, the election of `next` takes its place.
+        let deposer = match reason {
+            Some(RoleReason::NewerTerm(Some(server), _)) => server.to_string(),
+            _ => String::new(),
+        };
         let candidacy = record.monitoring.events.iter().find(|line| {
             line.event.term == term
-                && (term != next.term || line.event.server == next.server)
+                && (term != next.term || [&next.server, &deposer].contains(&&line.event.server))
                 && line.role() == Some(Role::Candidate)
         });
         Election {
@@ -191,7 +186,7 @@ impl<'a> Election<'a> {
         &self,
         next: &Leadership,
         windows: &[FaultWindow],
-        configurations: &[Configuration],
+        conditions: &Conditions<'_>,
     ) -> Failover {
         // Start with the servers' own reason, which remains the cause if no fault explains the election.
         let reason = match self.resigned {
@@ -204,6 +199,7 @@ impl<'a> Election<'a> {
             term: self.leader.term,
             at_us: self.ended_us,
             fault: None,
+            faults: Vec::new(),
             is_direct: false,
             is_planned: self.is_transfer || self.resigned == Some(RoleReason::Removed),
             cause: reason,
@@ -215,47 +211,46 @@ impl<'a> Election<'a> {
         }
 
         let crash = crash_of(self.leader, windows).filter(|crash| crash.span.from_us <= self.at_us);
-        let forced_timeout = self.forced_timeout();
-        // A candidate whose timer was fired by a fault need not have missed any message, so no other fault is to blame.
-        let other_fault = match forced_timeout {
-            Some(_) => None,
-            None => self.best_explanation(windows, configurations),
-        };
-
         if let Some(crash) = crash {
-            if let Some((Effect::LeaderSilent, window)) = other_fault
-                && window.index < crash.index
+            // The leader may have lost its followers before it crashed. Then blame those faults, but name the crash too.
+            let before = self.condition(conditions, crash.span.from_us);
+            let before = before.only(|loss| loss.window.index < crash.index);
+            if let (Some((Effect::LeaderSilent, earlier)), None) =
+                (self.explain(&before), self.forced_timeout())
             {
-                // The leader had lost its followers before it crashed. Blame that earlier fault, but name both.
-                self.blame(&mut failover, Effect::LeaderSilent, window);
-                let crash = quoted(self.record, &crash.change);
+                self.blame(&mut failover, Effect::LeaderSilent, &earlier);
+                let crash = names(self.record, &[crash.index]);
                 failover.cause = format!("{}, then {crash}", failover.cause);
             } else {
-                self.blame(&mut failover, Effect::LeaderSilent, crash);
+                self.blame(&mut failover, Effect::LeaderSilent, &[crash]);
             }
-        } else if let Some(index) = forced_timeout {
-            failover.fault = Some(index);
-            failover.cause = quoted(self.record, &self.record.changes[index]);
-        } else if let Some((effect, window)) = other_fault {
-            self.blame(&mut failover, effect, window);
+        } else if let Some(index) = self.forced_timeout() {
+            // A candidate whose timer was fired by a fault need not have missed any message.
+            failover.faults = vec![index];
+            failover.cause = names(self.record, &failover.faults);
+        } else if let Some((effect, windows)) = self.explanation(conditions) {
+            self.blame(&mut failover, effect, &windows);
         }
+        failover.fault = failover.faults.last().copied();
         failover
     }
 
-    /// Names a fault as the cause of a failover.
-    fn blame(&self, failover: &mut Failover, effect: Effect, window: &FaultWindow) {
-        let fault = quoted(self.record, &window.change);
-        failover.fault = Some(window.index);
+    /// Names faults as the cause of a failover. They are ordered by time.
+    fn blame(&self, failover: &mut Failover, effect: Effect, windows: &[&FaultWindow]) {
+        failover.faults = windows.iter().map(|window| window.index).collect();
+        let faults = names(self.record, &failover.faults);
         if effect == Effect::OnlyCandidate {
-            failover.cause = format!("{}, after {fault}", failover.cause);
+            failover.cause = format!("{}, after {faults}", failover.cause);
             return;
         }
 
         failover.is_direct = true;
-        failover.cause = fault;
+        failover.cause = faults;
         // A cut that is older than the leadership cannot tell when the leader lost its followers.
-        if effect == Effect::LeaderLate || window.span.from_us >= self.leader.span.from_us {
-            failover.at_us = self.lost_us(effect, window).max(self.leader.span.from_us);
+        if let Some(last) = windows.last()
+            && (effect == Effect::LeaderLate || last.span.from_us >= self.leader.span.from_us)
+        {
+            failover.at_us = self.lost_us(effect, last).max(self.leader.span.from_us);
         }
     }
 
@@ -273,20 +268,97 @@ impl<'a> Election<'a> {
         })
     }
 
-    /// Returns the fault that explains the election best. Of several, that is the first one in this leadership.
-    fn best_explanation<'w>(
+    /// Returns the faults that explain the election, with their effect.
+    fn explanation<'c>(
         &self,
-        windows: &'w [FaultWindow],
-        configurations: &[Configuration],
-    ) -> Option<(Effect, &'w FaultWindow)> {
-        windows
+        conditions: &'c Conditions<'_>,
+    ) -> Option<(Effect, Vec<&'c FaultWindow>)> {
+        // The candidate last heard from the leader one to two election timeouts before its timer ran out.
+        let silent_us = self
+            .ended_us
+            .min(self.at_us.saturating_sub(self.timeout_us));
+        let since_us = self.leader.span.from_us;
+        let silence = Span::new(
+            silent_us.saturating_sub(self.timeout_us).max(since_us),
+            (silent_us + self.timeout_us / 4).max(since_us + 1),
+        );
+
+        // A wrong clock can fire the election timer at once.
+        let at_election = self.condition(conditions, self.at_us);
+        let clocks = at_election.only(|loss| loss.window.kind == FaultKind::Clock);
+
+        // A leader that resigns by itself has felt the faults, even if no sample shows a slow write.
+        let has_given_up = self.resigned == Some(RoleReason::NoMajority);
+        let at_end = has_given_up.then(|| conditions.at(self.ended_us.saturating_sub(1)));
+
+        let periods = conditions.periods(silence).into_iter().rev();
+        let during_silence = periods.map(|period| self.condition(conditions, period.from_us));
+        during_silence
+            .chain([clocks])
+            .chain(at_end)
+            .find_map(|condition| self.explain(&condition.lasting(self.timeout_us / 2)))
+    }
+
+    /// Returns the condition of the old leader's cluster at some time, without the disks that have delayed no write.
+    fn condition<'c>(&self, conditions: &'c Conditions<'_>, at_us: u64) -> Condition<'c> {
+        conditions.at(at_us).only(|Loss { window, .. }| {
+            window.kind != FaultKind::Disk || self.may_have_stalled(&window.change)
+        })
+    }
+
+    /// Returns the faults that keep the candidate from hearing the leader in this condition, with their effect.
+    fn explain<'c>(&self, condition: &Condition<'c>) -> Option<(Effect, Vec<&'c FaultWindow>)> {
+        let leader = self.leader.server.as_str();
+        let is_blocked = |condition: &Condition<'_>| !condition.can_go_on_leading(leader);
+
+        // Where there is a choice, the leader's own faults are named.
+        let windows = condition.losses.iter().map(|loss| loss.window);
+        let own: Vec<_> = windows
+            .filter(|window| window.change.is_at(leader))
+            .map(|window| window.index)
+            .collect();
+
+        // A leader with a bad disk is not silent at once.
+        let silencing = condition
+            .with(Damage::Broken)
+            .only(|loss| loss.window.kind != FaultKind::Disk);
+        let is_at_candidate = |loss: &&Loss<'_>| match &loss.part {
+            // A paused server misses heartbeats, and may time out when it resumes. One that is down has no timer.
+            Part::Server(server, _) => {
+                server == self.candidate && loss.window.kind != FaultKind::Down
+            }
+            Part::Clock(server) => server == self.candidate,
+            Part::Link(from, to) => from == leader && to == self.candidate,
+        };
+        let at_candidate = condition
+            .losses
             .iter()
-            .filter(|window| self.is_in_time(window))
-            .filter_map(|window| Some((self.explain(window, configurations)?, window)))
-            .min_by_key(|(effect, window)| {
-                let is_from_earlier_leadership = window.span.from_us < self.leader.span.from_us;
-                (*effect, is_from_earlier_leadership, window.span.from_us)
-            })
+            .filter(is_at_candidate)
+            .max_by_key(|loss| loss.damage);
+
+        let explanations = [
+            (
+                Effect::LeaderSilent,
+                silencing.faults_behind(&own, is_blocked),
+            ),
+            (
+                Effect::LeaderLate,
+                condition
+                    .with(Damage::Broken)
+                    .faults_behind(&own, is_blocked),
+            ),
+            (
+                Effect::LeaderLate,
+                condition.faults_behind(&own, is_blocked),
+            ),
+            (
+                Effect::OnlyCandidate,
+                Vec::from_iter(at_candidate.map(|loss| loss.window)),
+            ),
+        ];
+        explanations
+            .into_iter()
+            .find(|(_, faults)| !faults.is_empty())
     }
 
     /// Returns when the old leader lost its followers because of a fault.
@@ -317,97 +389,6 @@ impl<'a> Election<'a> {
         }
     }
 
-    /// Returns whether the fault was in force when the candidate heard from the leader for the last time. That was at
-    /// least an election timeout before the candidate's timer ran out.
-    fn is_in_time(&self, window: &FaultWindow) -> bool {
-        let silent_us = self
-            .ended_us
-            .min(self.at_us.saturating_sub(self.timeout_us));
-        let slack_us = self.timeout_us / 4;
-
-        // A clock fault can fire the election timer at once, so it may begin as late as the election.
-        let latest_us = if window.kind == FaultKind::Clock {
-            self.at_us
-        } else {
-            silent_us + slack_us
-        };
-
-        // Delayed messages are still in flight when the fault ends, so its effect lasts longer by the delay.
-        let fault = window.change.fault();
-        let delay_us = fault.map_or(0.0, |fault| self.delay_us(fault));
-        let late_us = if delay_us.is_finite() { delay_us } else { 0.0 };
-        let effect_ends_us = float(window.span.until_us) + late_us;
-        let affects_leadership = effect_ends_us > float(self.leader.span.from_us);
-
-        window.span.from_us <= latest_us
-            && affects_leadership
-            && effect_ends_us + float(slack_us) >= float(silent_us)
-    }
-
-    /// Returns how a fault kept the candidate from hearing the leader, if it did.
-    fn explain(&self, window: &FaultWindow, configurations: &[Configuration]) -> Option<Effect> {
-        let change = &window.change;
-        match window.kind {
-            FaultKind::Pause if 2 * window.span.us() < self.timeout_us => None,
-            FaultKind::Down | FaultKind::Pause if change.is_at(&self.leader.server) => {
-                Some(Effect::LeaderSilent)
-            }
-            // A paused server misses heartbeats, and may time out when it resumes.
-            FaultKind::Pause if change.is_at(self.candidate) => Some(Effect::OnlyCandidate),
-            FaultKind::Down | FaultKind::Pause => None,
-            FaultKind::Link => self
-                .effect_of_cut(window, configurations)
-                .or_else(|| self.effect_of_delay(change)),
-            FaultKind::Disk if !self.may_have_stalled(change) => None,
-            FaultKind::Disk | FaultKind::Clock => self.effect_of_delay(change),
-        }
-    }
-
-    /// Returns the effect of the links that a fault has cut, if the leader has lost more links than its majority can
-    /// spare, or has lost the link to the candidate.
-    fn effect_of_cut(
-        &self,
-        window: &FaultWindow,
-        configurations: &[Configuration],
-    ) -> Option<Effect> {
-        let leader = &self.leader.server;
-        let cut = window.cut_links(self.record);
-        let cut_from_leader = cut.iter().filter(|(from, _)| from == leader).count();
-        let cut_to_leader = cut.iter().filter(|(_, to)| to == leader).count();
-        let configuration = configurations
-            .iter()
-            .rfind(|configuration| configuration.at_us <= window.span.from_us);
-        let tolerated = configuration.map_or(0, |configuration| configuration.members.tolerates());
-        if cut_from_leader.max(cut_to_leader) > tolerated {
-            return Some(Effect::LeaderSilent);
-        }
-
-        cut.iter()
-            .any(|(from, to)| from == leader && to == self.candidate)
-            .then_some(Effect::OnlyCandidate)
-    }
-
-    /// Returns the effect of a fault that delays messages, if the delay is long enough, and affects the leader, the
-    /// candidate, or the link between the two.
-    fn effect_of_delay(&self, change: &Change) -> Option<Effect> {
-        let fault = change.fault()?;
-        // Two late heartbeats in a row can be enough for an election, so a delay counts from half a timeout on.
-        if 2.0 * self.delay_us(fault) < float(self.timeout_us) {
-            return None;
-        }
-
-        let leader = &self.leader.server;
-        if matches!(fault, Fault::Link { .. }) {
-            let is_their_link = change.names(leader) && change.names(self.candidate);
-            is_their_link.then_some(Effect::OnlyCandidate)
-        } else if change.is_at(leader) {
-            Some(Effect::LeaderLate)
-        } else {
-            let is_at_candidate = change.is_at(self.candidate);
-            is_at_candidate.then_some(Effect::OnlyCandidate)
-        }
-    }
-
     /// Returns false if the samples show no write to this faulty disk that began before the election, and was slow enough
     /// to matter.
     fn may_have_stalled(&self, fault: &Change) -> bool {
@@ -426,31 +407,5 @@ impl<'a> Election<'a> {
             2 * took_us >= self.timeout_us && seen_us.saturating_sub(took_us) < self.at_us
         };
         writes.peek().is_none() || writes.any(is_stall)
-    }
-
-    /// Returns by how much a fault can delay the leader's messages, or the candidate that waits for them, in
-    /// microseconds. Infinite if they do not arrive at all.
-    fn delay_us(&self, fault: &Fault) -> f64 {
-        let delay_ms = match fault {
-            Fault::Link { fault, .. } if fault.cut || fault.drop >= 0.5 => f64::INFINITY,
-            Fault::Link { fault, .. } => fault.delay_ms + fault.jitter_ms,
-            Fault::Disk { fault, .. } if fault.stall => f64::INFINITY,
-            Fault::Disk { fault, .. } => fault.sync_delay_ms + fault.sync_jitter_ms,
-            Fault::Jump { ms, .. } => float(ms.unsigned_abs()),
-            Fault::Skew { server, percent } => {
-                // A slow clock stretches the leader's pauses between heartbeats, and a fast clock makes them seem
-                // longer to a follower.
-                let is_leader = server.to_string() == self.leader.server;
-                let factor = if is_leader {
-                    100.0 / percent
-                } else {
-                    percent / 100.0
-                };
-                // Scale the heartbeat interval, which is taken to be a tenth of the election timeout.
-                return factor * float(self.timeout_us) / 10.0;
-            }
-            _ => 0.0,
-        };
-        delay_ms * 1000.0
     }
 }

@@ -9,7 +9,7 @@ use raftlab_scenario::{Command, Expect, Expected, ExpectedOutcome, Fault, Propos
 use raftlab_viewer::stream::Kind;
 use raftlab_workload::operation::Action;
 
-use super::causes::{Cause, Effect, Faults, names};
+use super::causes::{Cause, Effect, names};
 use super::failovers::Failover;
 use super::phases::Requests;
 use super::{Analysis, Replay};
@@ -107,9 +107,9 @@ fn long_outage(record: &Record, analysis: &Analysis) -> Option<String> {
     let outage = analysis.longest_past_outage(record)?;
     let is_failover = |cause: &Cause| {
         let mut failovers = analysis.failovers.iter();
-        failovers
-            .any(|failover| failover.fault.as_slice() == cause.faults && failover.next.is_some())
+        failovers.any(|failover| failover.faults == cause.faults && failover.next.is_some())
             && cause.effect < Effect::SlowMajority
+            && outage.unused_majority.is_none()
     };
     let is_restart = |cause: &Cause| {
         let is_part = |index: &usize| {
@@ -228,8 +228,9 @@ fn slowdown(record: &Record, analysis: &Analysis) -> Option<String> {
 
 /// Names the voters that a working cluster does without at the end of the run.
 fn absent_voters(record: &Record, analysis: &Analysis) -> Option<String> {
-    let (voters, faults) =
-        Faults::new(record, analysis).absent_voters(record.stopping_us().saturating_sub(1));
+    let (voters, faults) = analysis
+        .conditions(record)
+        .absent_voters(record.stopping_us().saturating_sub(1));
 
     // The loss of a leader has a sentence of its own.
     let is_told = |index: &usize| {

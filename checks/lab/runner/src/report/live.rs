@@ -4,9 +4,14 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use raftlab_judge::journals::{Follower, Options, ReplayFinding};
+use raftlab_monitoring::roles::leaderships;
+use raftlab_viewer::quorum::Quorum;
 use raftlab_viewer::stream::{self, Event, Fault, ServerState, Stream, Unit};
 
+use super::analysis::timelines;
+use super::conditions::Conditions;
 use super::events::{self, Timeline};
+use super::news;
 use super::replay::options_without_keys;
 use crate::record::fault_windows::fault_windows;
 use crate::recording::{Invocation, Recording};
@@ -37,6 +42,22 @@ pub struct LiveStory {
     /// Number of old events that the timeline has dropped.
     dropped: usize,
     faults: Vec<Fault>,
+    quorums: Vec<Quorum>,
+    /// Numbers of the changes and of the servers' events from which the quorums were derived.
+    quorums_from: (usize, usize),
+    /// The events that are worth a line, however old they are.
+    lines: Vec<Line>,
+}
+
+/// An event in a few words.
+#[derive(Debug)]
+pub struct Line {
+    /// Number of the events before it.
+    position: usize,
+    /// Time in microseconds since the start of the run.
+    pub at_us: u64,
+    /// The words.
+    pub text: String,
 }
 
 impl LiveStory {
@@ -52,6 +73,9 @@ impl LiveStory {
             timeline: Timeline::default(),
             dropped: 0,
             faults: Vec::new(),
+            quorums: Vec::new(),
+            quorums_from: (0, 0),
+            lines: Vec::new(),
         }
     }
 
@@ -81,9 +105,24 @@ impl LiveStory {
 
         let start_us = run.record().start_us;
         let due = self.untold.partition_point(|event| event.at <= until_us);
-        for event in self.untold.drain(..due) {
+        for event in self.untold.drain(..due).collect::<Vec<_>>() {
             let at = event.at.saturating_sub(start_us);
+            let before = event
+                .server
+                .as_ref()
+                .and_then(|server| self.states().get(server))
+                .cloned();
+            let position = self.told();
             self.timeline.push(Event { at, ..event });
+            if let Some(event) = self.timeline.events.get(position - self.dropped)
+                && let Some(text) = news::describe(event, before.as_ref())
+            {
+                self.lines.push(Line {
+                    position,
+                    at_us: event.at,
+                    text,
+                });
+            }
             if self.timeline.events.len() > EVENTS_KEPT {
                 self.timeline.drop_oldest();
                 self.dropped += 1;
@@ -118,10 +157,23 @@ impl LiveStory {
         self.untold.extend(faults.map(events::change_event));
         self.changes_read = record.changes.len();
 
-        let windows = fault_windows(&record).into_iter();
+        let windows = fault_windows(&record);
         self.faults = windows
-            .map(|window| events::fault(&record, &window))
+            .iter()
+            .map(|window| events::fault(&record, window))
             .collect();
+
+        let sources = (record.changes.len(), record.monitoring.events.len());
+        if sources != self.quorums_from {
+            self.quorums_from = sources;
+            let leaderships = leaderships(&timelines(&record));
+            self.quorums = Conditions::new(&record, &leaderships, &windows).quorums();
+        }
+    }
+
+    /// Returns the lines about the events after the first `known` ones.
+    pub fn lines_after(&self, known: usize) -> &[Line] {
+        &self.lines[self.lines.partition_point(|line| line.position < known)..]
     }
 
     /// Returns the number of all events so far, including those that are no longer kept.
@@ -155,6 +207,7 @@ impl LiveStory {
             servers,
             events: self.events_after(known).cloned().collect(),
             faults: self.faults.clone(),
+            quorums: self.quorums.clone(),
             ..Stream::default()
         }
     }

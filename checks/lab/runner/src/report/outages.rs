@@ -11,7 +11,7 @@ use raftlab_monitoring::{Sample, Span};
 use serde::Serialize;
 
 use super::Analysis;
-use super::causes::{Cause, Faults};
+use super::causes::{Cause, UnusedMajority};
 use crate::record::{Record, Samples};
 use crate::recording::SAMPLES_EVERY_US;
 
@@ -23,18 +23,24 @@ pub struct Outage {
     pub span: Span,
     /// Its cause, if that is known.
     pub cause: Option<Cause>,
+    /// A majority that could have worked for much of it.
+    pub unused_majority: Option<UnusedMajority>,
 }
 
 impl Outage {
-    /// Describes the cause, as in "`kill n1` took away the leader".
+    /// Describes the cause, as in "`kill n1` took away the leader". An unused majority gets a second sentence.
     pub fn why(&self, record: &Record) -> String {
-        match &self.cause {
-            Some(cause) => cause.describe(record),
-            None => "its cause is not known".into(),
+        let (cause, named) = match &self.cause {
+            Some(cause) => (cause.describe(record), cause.faults.as_slice()),
+            None => ("its cause is not known".into(), [].as_slice()),
+        };
+        match &self.unused_majority {
+            Some(unused) => format!("{cause}. {}", unused.describe(record, named)),
+            None => cause,
         }
     }
 
-    /// Describes the outage in one sentence, without a full stop.
+    /// Describes the outage without a full stop at the end.
     pub fn describe(&self, record: &Record) -> String {
         let length = duration(self.span.us());
         let why = self.why(record);
@@ -70,8 +76,8 @@ pub fn outages(record: &Record, analysis: &Analysis) -> Vec<Outage> {
             spans.push(Span::new(failover.at_us, next.span.from_us));
         }
     }
-    let faults = Faults::new(record, analysis);
-    spans.extend(faults.certain_outages(observed));
+    let conditions = analysis.conditions(record);
+    spans.extend(conditions.certain_outages(observed));
     if record.setup.samples == Samples::All {
         spans.extend(without_evidence(record, analysis, observed));
     }
@@ -79,7 +85,17 @@ pub fn outages(record: &Record, analysis: &Analysis) -> Vec<Outage> {
     outages
         .flat_map(|outage| record.observed_parts(outage))
         .map(|mut span| {
-            let (cause, began_us) = faults.cause_of(span).unzip();
+            // What has begun the outage is not what holds a healthy majority back later.
+            let mut unused_majority = conditions.unused_majority(span);
+            let beginning = unused_majority
+                .as_ref()
+                .filter(|unused| unused.hindrance.is_some());
+            let beginning = beginning.map(|unused| Span::new(span.from_us, unused.span.from_us));
+            let cause_of = |span| conditions.cause_of(span, &analysis.failovers);
+            let (cause, began_us) = beginning
+                .and_then(cause_of)
+                .or_else(|| cause_of(span))
+                .unzip();
             // The last sample of a working leader is a little older than the fault.
             let mut windows = analysis.fault_windows.iter();
             let is_estimate = windows.all(|window| window.span.from_us != span.from_us);
@@ -87,7 +103,14 @@ pub fn outages(record: &Record, analysis: &Analysis) -> Vec<Outage> {
             if let Some(began_us) = began_us.filter(|at_us| is_estimate && is_near(at_us)) {
                 span.from_us = span.from_us.max(began_us);
             }
-            Outage { span, cause }
+            if let Some(unused) = &mut unused_majority {
+                unused.span.from_us = unused.span.from_us.max(span.from_us);
+            }
+            Outage {
+                span,
+                cause,
+                unused_majority,
+            }
         })
         .collect()
 }

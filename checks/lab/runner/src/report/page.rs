@@ -50,6 +50,7 @@ impl Report {
             in_flight: Vec::new(),
             events,
             faults: windows.map(|window| fault(&self.record, window)).collect(),
+            quorums: self.analysis.conditions(&self.record).quorums(),
             curves: curves(&self.record),
             notes: notes(self),
             details: details(self),

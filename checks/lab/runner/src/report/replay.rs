@@ -10,10 +10,10 @@ use raftlab_judge::linearizable::Limits;
 use raftlab_scenario::{Fault, KEY_PREFIX};
 use raftlab_workload::operation::{Action, Operation};
 
-use super::{Check, CheckResult, observed};
+use super::{Check, CheckResult, counters, observed};
 use crate::cluster::measure;
 use crate::record::fault_windows::fault_windows;
-use crate::record::{Journals, Record, ServerFailure};
+use crate::record::{Journals, Record};
 use crate::simulated::spec;
 
 /// Result of replaying the journals through the core, or of checking the logs of another system's servers.
@@ -167,34 +167,23 @@ pub(super) fn options_without_keys(record: &Record) -> Options {
     options
 }
 
-/// Counts the starts of each server that must have left a journal: those of processes that ran until the run ended them.
+/// Counts the processes of each server that must have left a journal: those that have answered. Any other may have been
+/// ended before it opened one.
 fn certain_starts(record: &Record) -> BTreeMap<ServerId, u64> {
-    let mut starts = BTreeMap::new();
-    let mut running = BTreeSet::new();
-    for change in &record.changes {
-        let Some(server) = change.server else {
-            continue;
-        };
-        if change.is_start() {
-            running.insert(server);
-        } else if matches!(
-            change.failure(),
-            Some(ServerFailure::Ended | ServerFailure::NoStart)
-        ) {
-            // The process may have ended before it opened a journal.
-            running.remove(&server);
-        } else if change.is_stop() || change.crashed.is_some() {
-            running.remove(&server);
-            *starts.entry(server).or_default() += 1;
-        }
-    }
-
-    if record.is_ended() {
-        for server in running {
-            *starts.entry(server).or_default() += 1;
-        }
-    }
-    starts
+    let answers = counters::sampled(record, |sample| sample.term);
+    let processes: BTreeSet<_> = answers
+        .iter()
+        .map(|answer| (answer.server, answer.process))
+        .collect();
+    let count = |server: &ServerId| {
+        let name = server.to_string();
+        processes.iter().filter(|(other, _)| *other == name).count() as u64
+    };
+    record
+        .servers
+        .keys()
+        .map(|server| (*server, count(server)))
+        .collect()
 }
 
 /// Returns when each link lost its messages, because it was cut or its receiver was down.

@@ -182,7 +182,7 @@ impl Report {
         if let Some(position) = all.iter().position(|event| event.kind == Kind::Truncate) {
             let moment = format!("before {}", all[position].label);
             lines.extend(self.logs_after(&all[..position], &moment));
-        } else if let Some(EventLine { at_us, event }) = installation {
+        } else if let Some(EventLine { at_us, event, .. }) = installation {
             // The event is reported a moment after the step, so go back to the start or the repair before it.
             let changes = self.record.changes.iter();
             let mut earlier = changes.filter(|change| change.at_us <= *at_us);

@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 
 use raftlab_core::{ServerId, Time};
-use raftlab_judge::journals::Recorder;
 use raftlab_monitoring::{EventLine, Sample};
 use raftlab_replica::network::peers::server_name;
 use raftlab_replica::telemetry::event::EventKind;
@@ -13,10 +12,10 @@ use raftlab_scenario::Proposal;
 use raftlab_sim::{ClientId, ClientResponse, FinishedRequest, Simulation, Violation};
 use raftlab_workload::operation::Outcome;
 
-use super::Limits;
 use super::clients::RunningLoad;
 use super::spec::Settings;
 use super::workers::{outcome, reason};
+use super::{Inputs, Limits};
 use crate::backend::Request;
 use crate::record::{Fact, Samples, ServerFailure};
 use crate::recording::{Recording, SAMPLES_EVERY_US};
@@ -42,7 +41,7 @@ pub struct Inner {
     /// Limits. Each stop counts as a step.
     pub limits: Limits,
     /// Inputs of all cores.
-    pub recorder: Recorder,
+    pub inputs: Inputs,
     /// Settings at the start.
     pub settings: Settings,
 }
@@ -50,7 +49,7 @@ pub struct Inner {
 impl Inner {
     /// Returns whether the simulation has reached its limit.
     pub fn is_exhausted(&self) -> bool {
-        let journal_size = self.recorder.size();
+        let journal_size = self.inputs.size();
         let steps = self.stops + self.simulation.work();
         journal_size.max(steps) >= self.limits.steps_max
             || journal_size > self.settings.inputs_max
@@ -208,6 +207,7 @@ impl Inner {
             }
             run.add(Fact::Event(EventLine {
                 at_us: event.unix_us,
+                process: None,
                 event,
             }));
         }

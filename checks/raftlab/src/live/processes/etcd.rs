@@ -1,8 +1,8 @@
 //! etcd: its arguments, its status, and its membership changes.
 
-mod client;
-pub(crate) mod flags;
-mod log;
+pub mod client;
+pub mod flags;
+pub mod log;
 mod wal;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -29,7 +29,7 @@ use serde_json::{Value, json};
 
 pub use self::client::EtcdClient;
 use self::client::read_error;
-pub use self::flags::{PROGRAM, last_value, pairs, program};
+pub use self::flags::{PROGRAM, last_value, not_applicable, pairs, program};
 use self::log::LogReader;
 use super::clients::{CHANGE_TIMEOUT, DEFAULT_SEED, options, written};
 use super::system::System;
@@ -166,9 +166,11 @@ impl System for Etcd {
         })
     }
 
-    fn why_unsupported(scenario: &Scenario, _: &[String]) -> Option<String> {
+    fn why_unsupported(scenario: &Scenario, flags: &[String]) -> Option<String> {
         use raftlab_scenario::{Command, Member};
-        if let Some(why) = nemesis::why_unsupported(scenario, "etcd") {
+        if let Some(why) = nemesis::why_unsupported(scenario, "etcd")
+            .or_else(|| flags::translate(flags, "").refusal)
+        {
             return Some(why);
         }
 
@@ -193,9 +195,8 @@ impl System for Etcd {
                 .log(*server)
                 .contains(r#""snapshot-catchup-entries":5000"#);
             let why = "this etcd keeps 5,000 entries after a snapshot, so it may have had no need to send one";
-            let was_told_otherwise = flags::translate(&processes.flags.lock())
-                .settings
-                .contains_key(flags::CATCH_UP[0]);
+            let was_told_otherwise =
+                last_value(&processes.flags.lock(), "--snapshot-count").is_some();
             return (keeps_default && was_told_otherwise).then(|| why.into());
         }
 
@@ -250,7 +251,7 @@ impl System for Etcd {
             return Err(Failure::internal("not an object"));
         };
         // The run's flags come last, so that they override the settings above.
-        config.extend(flags::translate(&processes.flags.lock()).settings);
+        config.extend(flags::translate(&processes.flags.lock(), &processes.system.help).settings);
 
         // JSON is valid YAML, so etcd can read the settings as they are printed here.
         let path = processes.dir.join(format!("{name}.yaml"));
@@ -270,10 +271,16 @@ impl System for Etcd {
 
     fn check_flags(processes: &Processes<Etcd>, flags: &[String]) -> Result<(), Failure> {
         let Etcd { help, version, .. } = &processes.system;
-        let flags::Translation { settings, notes } = flags::translate(flags);
-        let is_known = |name: &String| {
-            flags::CATCH_UP.contains(&name.as_str()) || help.contains(&format!("--{name} "))
-        };
+        let flags::Translation {
+            settings,
+            notes,
+            refusal,
+        } = flags::translate(flags, help);
+        if let Some(why) = refusal {
+            return Err(Failure::usage(why));
+        }
+        let is_known =
+            |name: &String| name == flags::catch_up(help) || help.contains(&format!("--{name} "));
         if let Some(name) = settings.keys().find(|name| !is_known(name)) {
             return Err(Failure::usage(format!(
                 "`--{name}` is neither a flag of `raftlab-server` nor of {version}"
@@ -670,6 +677,7 @@ fn report_members(
     };
     processes.run.add(Fact::Event(EventLine {
         at_us: now.at_us,
+        process: processes.latest_number(name),
         event,
     }));
 }

@@ -51,6 +51,7 @@ pub async fn read_log<S: System>(
     let clock = Moment::now();
 
     let mut unread = Vec::new();
+    let mut offset = 0;
     loop {
         // A read error is ignored, because the next round reads on from the same place.
         let _ = file.read_to_end(&mut unread);
@@ -58,11 +59,17 @@ pub async fn read_log<S: System>(
         // The server may still be writing the last line, so take only the lines that end with a line break.
         let last_break = unread.iter().rposition(|byte| *byte == b'\n');
         let complete = last_break.map_or(0, |index| index + 1);
-        for line in unread[..complete].split(|byte| *byte == b'\n') {
+        let starts = processes.server(name).map(|server| server.log_starts);
+        let starts = starts.unwrap_or_default();
+        for line in unread[..complete].split_inclusive(|byte| *byte == b'\n') {
             if let Some(event) = event_in(line) {
-                let at_us = clock.at(event.unix_us);
-                run.add(Fact::Event(EventLine { at_us, event }));
+                run.add(Fact::Event(EventLine {
+                    at_us: clock.at(event.unix_us),
+                    process: Some(starts.partition_point(|start| *start <= offset) as u64),
+                    event,
+                }));
             }
+            offset += line.len() as u64;
         }
         unread.drain(..complete);
 
@@ -188,15 +195,17 @@ pub async fn take_sample<S: System>(
     };
     let _turn = managed.sampling.lock().await;
 
-    let answer = if processes.is_up(server) {
+    let process = processes.running_number(server);
+    let mut answer = None;
+    if process.is_some() {
         let status = processes.observe(server, connection).await;
         let page = connection.metrics().await.ok();
-        status.zip(page)
-    } else {
-        None
-    };
+        // After a restart in between, nobody knows which process has answered.
+        let is_same_process = processes.latest_number(server) == process;
+        answer = status.zip(page).filter(|_| is_same_process);
+    }
 
     let page = answer.as_ref().map(|(_, page)| page.as_str());
     S::count_faults(processes, server, page);
-    processes.run.add_sample(server, answer);
+    processes.run.add_sample(server, process, answer);
 }

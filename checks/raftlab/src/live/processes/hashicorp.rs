@@ -11,11 +11,11 @@ use std::process::Command;
 
 use fs_err as fs;
 use raftlab_client::client::{Client, Options};
-use raftlab_common::Failure;
+use raftlab_common::{Failure, duration};
 use raftlab_core::ServerId;
 
 use self::log::LogReader;
-use super::etcd::{last_value, pairs};
+use super::etcd::{last_value, not_applicable, pairs};
 use super::system::System;
 use super::{ManagedServer, Processes, follow, nemesis, parent_death, udp};
 use crate::live::directory::{JOURNALS, disk_logs};
@@ -61,7 +61,8 @@ impl System for Hashicorp {
     }
 
     fn why_unsupported(scenario: &Scenario, flags: &[String]) -> Option<String> {
-        nemesis::why_unsupported(scenario, "hashicorp/raft").or_else(|| why_flag_unsupported(flags))
+        nemesis::why_unsupported(scenario, "hashicorp/raft")
+            .or_else(|| Some(translate(flags).err()?.message))
     }
 
     fn version(&self) -> Option<String> {
@@ -155,22 +156,10 @@ impl System for Hashicorp {
     }
 }
 
-/// Returns why hashicorp/raft cannot have a setting, if a flag asks for one.
-fn why_flag_unsupported(flags: &[String]) -> Option<String> {
-    let pairs = pairs(flags);
-    let has_pre_vote = pairs.contains(&("--pre-vote", "true"));
-    // hashicorp/raft has had pre-vote since 1.7.0. A program that the user has chosen may be that new, so allow it.
-    let is_chosen = pairs.iter().any(|(flag, _)| *flag == PROGRAM);
-    (has_pre_vote && !is_chosen).then(|| {
-        "`--pre-vote=true` is not applicable to hashicorp/raft, because Debian's version has no pre-vote"
-            .into()
-    })
-}
-
 /// The flags of `raftlab-server` in the terms of the Go server.
 struct Translation {
     arguments: Vec<String>,
-    /// A note about each flag that has a different effect on hashicorp/raft, or none.
+    /// A note about each flag whose effect on hashicorp/raft differs in a detail.
     notes: Vec<String>,
 }
 
@@ -179,22 +168,29 @@ fn translate(flags: &[String]) -> Result<Translation, Failure> {
     let mut arguments = Vec::new();
     let mut notes = Vec::new();
     for (flag, value) in pairs(flags) {
-        let mut note = |why: &str| {
-            notes.push(format!(
-                "{flag} {value} is different on hashicorp/raft: {why}"
-            ));
+        let refuse = |why: &str| {
+            Err(Failure::usage(not_applicable(
+                flag,
+                value,
+                "hashicorp/raft",
+                why,
+            )))
         };
-
         match (flag, value) {
-            // `PROGRAM` only chooses the executable, and `why_flag_unsupported` checks `--pre-vote`. The other three
-            // ask for what the Go server does anyway.
-            (PROGRAM | "--pre-vote", _)
+            // A program that the user has chosen refuses this by itself if its library is too old.
+            ("--pre-vote", "true") if last_value(flags, PROGRAM).is_none() && !build::has_pre_vote() => {
+                return refuse("Debian's version has no pre-vote");
+            }
+            // `PROGRAM` only chooses the executable. The others ask for what the Go server does anyway.
+            ("--heartbeat-interval", _) if is_own_heartbeat(value, flags) => {}
+            (PROGRAM, _)
             | ("--check-quorum", "true")
             | ("--read-mode", "index")
             | ("--fsync", "always") => {}
             // The Go server has these flags under the same names.
             (
                 "--election-timeout"
+                | "--pre-vote"
                 | "--fast-heartbeats"
                 | "--snapshot-threshold"
                 | "--trailing-logs"
@@ -209,20 +205,17 @@ fn translate(flags: &[String]) -> Result<Translation, Failure> {
                 arguments.push(format!("--snapshot-threshold={value}"));
                 arguments.push(format!("--trailing-logs={value}"));
             }
-            // These flags cannot be honored. The run goes ahead, with a note on what hashicorp/raft does instead.
+            ("--disk-io", "inline") => notes.push(format!(
+                "{flag} {value} is different on hashicorp/raft: a leader writes before it sends entries, but heartbeats \
+                 never wait"
+            )),
+            ("--disk-io", _) => return refuse("its servers always wait for their disks"),
             ("--heartbeat-interval", _) => {
-                note("a leader sends heartbeats after 10 to 20 % of the election timeout");
+                return refuse("a leader sends heartbeats after 10 to 20 % of the election timeout");
             }
-            ("--check-quorum", _) => {
-                note("a leader always steps down if it hears from no majority");
-            }
-            ("--read-mode" | "--max-clock-drift", _) => {
-                note("each read asks a majority, and none uses a lease");
-            }
-            ("--message-entries", _) => note("a message has at most 64 entries"),
-            ("--disk-io", _) => {
-                note("a leader writes before it sends entries, but heartbeats never wait");
-            }
+            ("--check-quorum", _) => return refuse("a leader always steps down if it hears from no majority"),
+            ("--read-mode" | "--max-clock-drift", _) => return refuse("its reads always ask a majority"),
+            ("--message-entries", _) => return refuse("a message has up to 64 entries"),
             _ => {
                 let message = format!("`{flag}` does not exist on hashicorp/raft");
                 return Err(Failure::usage(message));
@@ -230,4 +223,13 @@ fn translate(flags: &[String]) -> Result<Translation, Failure> {
         }
     }
     Ok(Translation { arguments, notes })
+}
+
+/// Returns whether hashicorp/raft sends heartbeats at this interval, which follows from the election timeout in `flags`.
+fn is_own_heartbeat(interval: &str, flags: &[String]) -> bool {
+    let timeout = duration(last_value(flags, "--election-timeout").unwrap_or("1s"));
+    match (duration(interval), timeout) {
+        (Ok(interval), Ok(timeout)) => (timeout / 10..=timeout / 5).contains(&interval),
+        _ => false,
+    }
 }

@@ -178,10 +178,15 @@ impl System for Udp {
             let Ok(connection) = processes.connect(name) else {
                 return;
             };
-            if let Ok(mut events) = connection.events().await {
+            // A connection leads to one process. After a restart while it was made, nobody knows to which.
+            let process = processes.latest_number(name);
+            if let Ok(mut events) = connection.events().await
+                && processes.latest_number(name) == process
+            {
                 while let Ok(Some(event)) = events.next().await {
                     run.add(Fact::Event(EventLine {
                         at_us: Moment::now().at(event.unix_us),
+                        process,
                         event,
                     }));
                 }
@@ -283,9 +288,7 @@ impl System for Udp {
     }
 
     fn count_faults(processes: &Processes<Udp>, name: ServerId, page: Option<&str>) {
-        let incarnation = processes
-            .process_of(name)
-            .map_or(0, |process| process.number());
+        let incarnation = processes.latest_number(name).unwrap_or(0);
         if let Some(page) = page {
             let fired = metrics::fired(page);
             processes

@@ -35,7 +35,6 @@ use raftlab_workload::operation::Action;
 use serde::Serialize;
 
 use super::Show;
-use super::screen::describe;
 use crate::live::control::{Connection, Ended, Reply};
 use crate::live::secret;
 use crate::serve;
@@ -130,9 +129,8 @@ async fn news(State(show): State<Arc<Show>>, Segment(known): Segment<usize>, uri
 
         let story = show.story().map_err(Refused::new)?;
         let captions = show.captions.lock().clone();
-        let lines = story
-            .events_after(known)
-            .filter_map(|event| Some((event.at, describe(event)?)));
+        let lines = story.lines_after(known).iter();
+        let lines = lines.map(|line| (line.at_us, line.text.clone()));
         let is_users_turn = show.cluster().run.record().story != Some(Story::Begun);
         Ok(News {
             lines: lines.collect(),

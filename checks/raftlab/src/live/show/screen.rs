@@ -6,7 +6,7 @@ use std::time::Duration;
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use raftlab_monitoring::seconds;
 use raftlab_terminal::console::{for_terminal, text_width, wrap_words};
-use raftlab_viewer::stream::{EntryKind, Event, Kind, LogEntry, Mark, Role, ServerState, Status};
+use raftlab_viewer::stream::{EntryKind, LogEntry, Role, ServerState, Status};
 
 use super::Show;
 
@@ -24,9 +24,6 @@ const STATE_WIDTH: usize = 28;
 
 /// Mark for the entries that a row leaves out.
 const OLDER_ENTRIES: &str = "(older entries) ";
-
-/// Section of the dissertation by which a leader without a majority steps down.
-const CHECK_QUORUM: &str = "D 6.2";
 
 /// What the terminal has shown so far.
 #[derive(Debug, Default)]
@@ -82,6 +79,7 @@ impl Screen {
 
         let captions = show.captions.lock();
         let mut lines = Vec::new();
+        let mut events = story.lines_after(self.events_read).iter().peekable();
         for event in story.events_after(self.events_read) {
             // The story is a moment behind the cluster, so a caption waits for the events before it.
             while let Some((at_us, caption)) = captions.get(self.captions_read)
@@ -94,8 +92,8 @@ impl Screen {
             for state in event.after.values() {
                 self.before_writes = entries_before_writes(state).max(self.before_writes);
             }
-            if let Some(text) = describe(event) {
-                let line = format!("{:5.1} s  {text}", seconds(event.at));
+            while let Some(told) = events.next_if(|told| told.at_us <= event.at) {
+                let line = format!("{:5.1} s  {}", seconds(told.at_us), told.text);
                 self.news.push(line.clone());
                 lines.push(line);
             }
@@ -134,36 +132,6 @@ impl Screen {
         }
         for_terminal(&lines.join("\n"))
     }
-}
-
-/// Returns the words for an event, unless it is routine.
-pub(super) fn describe(event: &Event) -> Option<String> {
-    if let Some(request) = &event.request {
-        let answer = match request.answer.as_deref()? {
-            _ if !request.is_done => "not confirmed",
-            _ if request.is_write => "confirmed",
-            value => value,
-        };
-        return Some(format!("{}: {answer}", request.text));
-    }
-    if event.mark == Some(Mark::Election) {
-        let leader = event.server.as_ref()?;
-        let term = event.after.get(leader)?.term;
-        return Some(format!("{leader} is elected leader of term {term}"));
-    }
-
-    if event.kind == Kind::Role && event.sections.contains(CHECK_QUORUM) {
-        let leader = event.server.as_ref()?;
-        return Some(format!(
-            "{leader} steps down: it hears from no majority (check-quorum)"
-        ));
-    }
-
-    let is_news = matches!(
-        event.kind,
-        Kind::Crash | Kind::Restart | Kind::Fault | Kind::Truncate
-    );
-    is_news.then(|| event.label.clone())
 }
 
 /// Counts the committed entries before the first write. Returns 0 if the state lacks the start of the log.

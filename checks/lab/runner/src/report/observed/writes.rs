@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use raftlab_judge::history::LoggedWrite;
+use raftlab_workload::operation::abridged;
 
 use crate::record::Record;
 use crate::record::disk_log::{DiskWrite, KeyWrite, Logs};
@@ -44,7 +45,7 @@ pub fn writes(record: &Record, logs: &Logs, keys: &BTreeSet<String>) -> Vec<Logg
         for key in candidates.take_while(|key| covers(write, key)) {
             list.push(LoggedWrite {
                 key: key.clone(),
-                value: write.value.clone(),
+                value: write.value.clone().map(abridged),
                 is_conditional: write.is_conditional,
                 has_effect,
                 between_us: (earliest_us, latest_us),

@@ -12,6 +12,27 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
+/// The errors in etcd's `api/v3rpc/rpctypes/error.go` that it returns before it proposes a request, or for a change of
+/// members that it does not apply. After any other error, a write may have taken effect. That includes "database space
+/// exceeded": etcd applies a put, and only then looks whether there was room (`quotaApplierV3.Put`).
+const WITHOUT_EFFECT: [&str; 15] = [
+    "key is not provided",
+    "request is too large",
+    "too many operations in txn request",
+    "duplicate key given in txn request",
+    "rpc not supported for learner",
+    "not capable",
+    "unhealthy cluster",
+    "bad leader transferee",
+    "member ID already exist",
+    "Peer URLs already exists",
+    "not enough started members",
+    "given member URLs are invalid",
+    "member not found",
+    "can only promote a learner member",
+    "too many learner members",
+];
+
 /// A client of an etcd cluster.
 #[derive(Debug)]
 pub struct EtcdClient(Client);
@@ -180,8 +201,8 @@ fn encode(text: &str) -> String {
     BASE64_STANDARD.encode(text)
 }
 
-/// Parses an error of the gateway.
-pub fn read_error(status: u16, body: &[u8]) -> Option<ErrorDocument> {
+/// Parses an error of the gateway. Only its text tells whether a write may have taken effect, and not its HTTP status.
+pub fn read_error(body: &[u8]) -> Option<ErrorDocument> {
     let GatewayError { error, message } = serde_json::from_slice(body).ok()?;
     let error = error.or(message)?;
 
@@ -190,9 +211,7 @@ pub fn read_error(status: u16, body: &[u8]) -> Option<ErrorDocument> {
         Code::NotLeader
     } else if is_about("too many requests") {
         Code::Busy
-    } else if matches!(status, 400..=407 | 409..=498) || is_about("unhealthy cluster") {
-        // A status of 4xx is a refusal, except for 408 and 499. Those two mean that the request was cancelled, so a
-        // write may still take effect.
+    } else if WITHOUT_EFFECT.into_iter().any(is_about) {
         Code::Refused
     } else {
         Code::Unknown

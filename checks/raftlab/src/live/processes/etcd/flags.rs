@@ -19,14 +19,19 @@ pub fn last_value<'a>(flags: &'a [String], name: &str) -> Option<&'a str> {
     Some(value)
 }
 
-/// Setting for the number of entries that stay in the log after a snapshot: 5,000 by default. Its name depends on the version,
-/// and etcd ignores the names that it does not know.
-pub const CATCH_UP: [&str; 4] = [
-    "SnapshotCatchUpEntries",
-    "experimental-snapshot-catch-up-entries",
-    "experimental-snapshot-catchup-entries",
-    "snapshot-catchup-entries",
-];
+/// Returns the name of the setting for the number of entries that stay in the log after a snapshot, 5,000 by default. It
+/// depends on the version, which its `help` shows. etcd 3.6 knows two names, and refuses them together.
+pub fn catch_up(help: &str) -> &'static str {
+    let names = [
+        "snapshot-catchup-entries",
+        "experimental-snapshot-catch-up-entries",
+    ];
+    let known = names
+        .into_iter()
+        .find(|name| help.contains(&format!("--{name}")));
+    // Earlier versions have no flag, and read the setting by the name of its field.
+    known.unwrap_or("SnapshotCatchUpEntries")
+}
 
 /// Returns the names and the values of flags, with `true` or `false` for a switch. A flag without a value is on.
 pub fn pairs(flags: &[String]) -> Vec<(&str, &str)> {
@@ -55,17 +60,21 @@ pub fn pairs(flags: &[String]) -> Vec<(&str, &str)> {
 pub struct Translation {
     /// Settings for etcd's configuration file.
     pub settings: BTreeMap<String, Value>,
-    /// A note about each flag that has a different effect on etcd, or none.
+    /// A note about each flag whose effect on etcd differs in a detail.
     pub notes: Vec<String>,
+    /// Why etcd cannot apply some flag, if it cannot.
+    pub refusal: Option<String>,
 }
 
-/// Translates flags for etcd. Flags that `raftlab-server` does not have are passed on: they are etcd's own.
-pub fn translate(flags: &[String]) -> Translation {
+/// Translates flags for the etcd with this `help`. Flags that `raftlab-server` does not have are passed on: they are etcd's own.
+pub fn translate(flags: &[String], help: &str) -> Translation {
     let mut settings = BTreeMap::new();
     let mut notes = Vec::new();
+    let mut refusal = None;
     for (flag, value) in pairs(flags) {
         let mut note =
             |why: &str| notes.push(format!("{flag} {value} is different on etcd: {why}"));
+        let mut refuse = |why: &str| refusal = Some(not_applicable(flag, value, "etcd", why));
         let mut set = |name: &str, text: &str| {
             // Numbers and booleans must not be quoted.
             let value = serde_json::from_str(text).unwrap_or_else(|_| Value::from(text));
@@ -96,19 +105,29 @@ pub fn translate(flags: &[String]) -> Translation {
                     "with {tripled}, a new server can still find its entries in the log"
                 ));
                 set(name, &tripled);
-                // The name of the second setting depends on etcd's version, so set all of its names.
-                for catch_up_name in CATCH_UP {
-                    set(catch_up_name, value);
-                }
+                set(catch_up(help), value);
             }
             ("fsync", _) => set("unsafe-no-fsync", "true"),
-            ("check-quorum", _) => note("a leader always steps down if it hears from no majority"),
-            ("read-mode", _) => note("reads always use ReadIndex"),
-            ("max-clock-drift", _) => note("no read uses a lease"),
-            ("message-entries", _) => note("only its size limits a message"),
-            ("disk-io", _) => note("a leader sends while its disk writes, but then waits for it"),
+            ("disk-io", "inline") => {
+                note("a leader sends while its disk writes, but then waits for it");
+            }
+            ("disk-io", _) => refuse("its servers always wait for their disks"),
+            ("check-quorum", _) => {
+                refuse("a leader always steps down if it hears from no majority");
+            }
+            ("read-mode" | "max-clock-drift", _) => refuse("its reads always ask a majority"),
+            ("message-entries", _) => refuse("only its size limits a message"),
             _ => set(name, value),
         }
     }
-    Translation { settings, notes }
+    Translation {
+        settings,
+        notes,
+        refusal,
+    }
+}
+
+/// Says that a `system` cannot apply a flag, and why.
+pub fn not_applicable(flag: &str, value: &str, system: &str, why: &str) -> String {
+    format!("`{flag}={value}` is not applicable to {system}, because {why}")
 }

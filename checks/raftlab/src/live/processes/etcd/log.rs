@@ -66,7 +66,9 @@ impl LogReader {
 
         // If etcd refuses to add a server, it only logs that, and never answers the request. So `Etcd::change` also
         // waits for the server to appear in `system.refused`.
-        let kind = if let Some(refused) = refused(&line.message, processes) {
+        let refused = refused_member(&line.message)
+            .and_then(|member| processes.find_by_peer(|peer| member.contains(&url(peer))));
+        let kind = if let Some(refused) = refused {
             system.refused.lock().insert(refused);
             EventKind::Refused {
                 learner: refused.to_string(),
@@ -91,7 +93,7 @@ impl LogReader {
     }
 
     /// Returns the event that a log message describes, if any. `name_of` finds the server with a given member id.
-    fn event(
+    pub fn event(
         &mut self,
         message: &str,
         name_of: &dyn Fn(&str) -> Option<ServerId>,
@@ -131,7 +133,10 @@ impl LogReader {
             }
 
             // These messages are not events, but they explain the next change of role.
-            [_, "is", "starting", "a", "new", "election", ..] => {
+            // From 3.5 on, etcd also logs the first for a transfer, right after that has given the reason.
+            [_, "is", "starting", "a", "new", "election", ..]
+                if !matches!(self.reason, Some(RoleReason::Transfer(_))) =>
+            {
                 self.reason = Some(RoleReason::NoLeader);
             }
             [_, "stepped", "down", "to", "follower", ..] => {
@@ -178,15 +183,17 @@ impl LogReader {
     }
 }
 
-/// Returns the server that a leader has refused to add because another change is in progress, if the log message says
-/// so. The log is the only place that shows this, because the request itself gets no answer.
-fn refused(message: &str, processes: &Processes<Etcd>) -> Option<ServerId> {
+/// Returns the description of the member that a leader has refused to add because another change is in progress, if the
+/// log message says so. The log is the only place that shows this, because the request itself gets no answer.
+pub fn refused_member(message: &str) -> Option<String> {
     let (_, change) = message.split_once("ignoring conf change")?;
-    // The description of the new member is printed as a list of bytes.
+    // From 3.7 on, the description is a quoted string. Before, it is a list of bytes.
+    if let Some((_, quoted)) = change.split_once("context:") {
+        return Some(quoted.into());
+    }
     let bytes: Vec<u8> = change
         .split(['[', ']', ' '])
         .filter_map(|word| word.parse::<u8>().ok())
         .collect();
-    let member = String::from_utf8_lossy(&bytes);
-    processes.find_by_peer(|peer| member.contains(&url(peer)))
+    Some(String::from_utf8_lossy(&bytes).into_owned())
 }

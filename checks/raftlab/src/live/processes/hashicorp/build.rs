@@ -61,6 +61,16 @@ pub fn build() -> Result<PathBuf, Failure> {
     Ok(program)
 }
 
+/// Returns whether the program that [`build`] makes has pre-vote, which came with version 1.7.
+pub fn has_pre_vote() -> bool {
+    let version = package();
+    let numbers: Vec<u64> = version
+        .split('.')
+        .map_while(|number| number.parse().ok())
+        .collect();
+    version.is_empty() || numbers[..] >= [1, 7][..]
+}
+
 /// Returns the user's directory for caches.
 fn cache_dir() -> PathBuf {
     etcetera::choose_base_strategy().map_or_else(|_| env::temp_dir(), |dirs| dirs.cache_dir())

@@ -60,22 +60,21 @@ fn a_refused_member_is_read_as_bytes_and_as_a_string() {
 }
 
 #[test]
-fn each_version_gets_one_name_for_the_entries_that_stay_after_a_snapshot() {
-    for (help, name) in [
-        ("", "SnapshotCatchUpEntries"),
-        (
-            "--experimental-snapshot-catch-up-entries '5000'",
-            "experimental-snapshot-catch-up-entries",
-        ),
-        (
-            "--experimental-snapshot-catchup-entries\n--snapshot-catchup-entries\n",
-            "snapshot-catchup-entries",
-        ),
-    ] {
+fn the_old_and_the_new_name_for_the_entries_that_stay_after_a_snapshot_never_meet() {
+    let names = |help| {
         let mut settings = translate(&["--snapshot-count=10".into()], help).settings;
         settings.remove("snapshot-count");
-        assert_eq!(settings.keys().collect::<Vec<_>>(), [name]);
-    }
+        Vec::from_iter(settings.into_keys())
+    };
+    let of_3_6 = "--experimental-snapshot-catchup-entries\n--snapshot-catchup-entries\n";
+    assert_eq!(names(of_3_6), ["snapshot-catchup-entries"]);
+    assert_eq!(
+        names(""),
+        [
+            "SnapshotCatchUpEntries",
+            "experimental-snapshot-catch-up-entries"
+        ]
+    );
 }
 
 #[test]

@@ -279,8 +279,9 @@ impl System for Etcd {
         if let Some(why) = refusal {
             return Err(Failure::usage(why));
         }
-        let is_known =
-            |name: &String| name == flags::catch_up(help) || help.contains(&format!("--{name} "));
+        let is_known = |name: &String| {
+            flags::catch_up(help).contains(&name.as_str()) || help.contains(&format!("--{name} "))
+        };
         if let Some(name) = settings.keys().find(|name| !is_known(name)) {
             return Err(Failure::usage(format!(
                 "`--{name}` is neither a flag of `raftlab-server` nor of {version}"

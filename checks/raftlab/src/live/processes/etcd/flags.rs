@@ -19,18 +19,19 @@ pub fn last_value<'a>(flags: &'a [String], name: &str) -> Option<&'a str> {
     Some(value)
 }
 
-/// Returns the name of the setting for the number of entries that stay in the log after a snapshot, 5,000 by default. It
-/// depends on the version, which its `help` shows. etcd 3.6 knows two names, and refuses them together.
-pub fn catch_up(help: &str) -> &'static str {
-    let names = [
-        "snapshot-catchup-entries",
-        "experimental-snapshot-catch-up-entries",
-    ];
-    let known = names
-        .into_iter()
-        .find(|name| help.contains(&format!("--{name}")));
-    // Earlier versions have no flag, and read the setting by the name of its field.
-    known.unwrap_or("SnapshotCatchUpEntries")
+/// Returns the names of the setting for the number of entries that stay in the log after a snapshot, 5,000 by default.
+///
+/// From 3.6 on, etcd lists the name in its `help`, and refuses an older one beside it. Before, the name has changed
+/// within a release, and the help need not list it. But those versions ignore a name that they do not know.
+pub fn catch_up(help: &str) -> &'static [&'static str] {
+    if help.contains("--snapshot-catchup-entries") {
+        &["snapshot-catchup-entries"]
+    } else {
+        &[
+            "SnapshotCatchUpEntries",
+            "experimental-snapshot-catch-up-entries",
+        ]
+    }
 }
 
 /// Returns the names and the values of flags, with `true` or `false` for a switch. A flag without a value is on.
@@ -105,7 +106,9 @@ pub fn translate(flags: &[String], help: &str) -> Translation {
                     "with {tripled}, a new server can still find its entries in the log"
                 ));
                 set(name, &tripled);
-                set(catch_up(help), value);
+                for catch_up_name in catch_up(help) {
+                    set(catch_up_name, value);
+                }
             }
             ("fsync", _) => set("unsafe-no-fsync", "true"),
             ("disk-io", "inline") => {

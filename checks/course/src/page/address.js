@@ -42,6 +42,17 @@ export class AddressBar {
     return this.#depth > 0;
   }
 
+  /** True if the user's own actions have led here. Somebody else's link must not count as progress. */
+  get isOwn() {
+    return Boolean(this.#window.history.state?.isOwn);
+  }
+
+  /** Records that the address is the result of the user's own action. */
+  claim() {
+    const { history, location } = this.#window;
+    history.replaceState({ ...history.state, isOwn: true }, "", location.hash);
+  }
+
   get #depth() {
     return this.#window.history.state?.depth ?? 0;
   }
@@ -90,7 +101,7 @@ export class AddressBar {
 
   /** Adds the result of an action to the history. */
   push(parts) {
-    this.#window.history.pushState({ depth: this.#depth + 1 }, "", address(parts));
+    this.#window.history.pushState({ depth: this.#depth + 1, isOwn: true }, "", address(parts));
     this.markShown();
   }
 

@@ -39,6 +39,7 @@ const OTHER_BUTTONS = {
   events: () => openPanel("#events"),
   text: () => openPanel("#text"),
   edit: (lab) => lab.inTurn(() => lab.runEditedText()),
+  discard: (lab) => lab.editor.discardDraft(),
   link: (lab) => lab.inTurn(() => copyLink(lab)),
   save: saveScenario,
   share: (lab) => lab.inTurn(() => saveReport(lab)),

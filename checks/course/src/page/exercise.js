@@ -30,7 +30,7 @@ export async function openExercise(lab, id) {
   closePanel();
   document.title = "Be the server · raftlab";
   find("#exercise-rule").textContent = EXERCISES[id].rule;
-  new RoundView(lab, id, round).ask();
+  new RoundView(lab, id, round).resume();
 }
 
 class RoundView {
@@ -65,6 +65,15 @@ class RoundView {
 
   get #rightAnswer() {
     return this.#round.answers[this.#position];
+  }
+
+  /** Goes on where the learner was before a reload. All answers so far were right, or the round had ended. */
+  resume() {
+    const { round, done } = this.#lab.addressBar.parts;
+    const isSameRound =
+      this.#lab.addressBar.isOwn && Number(round) === this.#lab.learner.roundOf(this.#id);
+    this.#answers = this.#round.answers.slice(0, isSameRound ? Number(done) : 0);
+    this.ask();
   }
 
   /** Shows the first case that has no answer. */
@@ -107,7 +116,7 @@ class RoundView {
   }
 
   #judge(answer) {
-    const { learner } = this.#lab;
+    const { learner, addressBar } = this.#lab;
     const { cases } = this.#round;
     this.#answers.push(answer);
     const isRight = this.#isRight(this.#position);
@@ -122,6 +131,10 @@ class RoundView {
       learner.endRound(this.#id);
       learner.solve(this.#name);
       nextSteps = this.#stepsAfterSolving();
+    } else {
+      const place = { round: learner.roundOf(this.#id), done: this.#answers.length };
+      addressBar.replace({ exercise: this.#id, ...place });
+      addressBar.claim();
     }
 
     const { reason, rows, rowsAfter = rows } = this.#shown;

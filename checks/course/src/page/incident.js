@@ -87,7 +87,8 @@ class IncidentView {
 
   /** The parts of the address that leads back to this step. */
   get #parts() {
-    const answer = this.#step === "Cause" ? undefined : JSON.stringify(this.#answer);
+    const isUntouched = this.#step === "Cause" && this.#answer.mistakes === 0;
+    const answer = isUntouched ? undefined : JSON.stringify(this.#answer);
     return { incident: this.#number, seed: this.#seed, answer };
   }
 
@@ -156,6 +157,7 @@ class IncidentView {
   /** Says why a choice is wrong. The step stays. */
   #reject(reason, element = null) {
     this.#answer.mistakes++;
+    this.#lab.addressBar.replace(this.#parts);
     element?.classList.add("wrong");
     find("#question .right")?.remove();
     this.#response.replaceChildren(html("b", { class: "wrong" }, "Not quite. "), reason);

@@ -460,7 +460,7 @@ export class Lab {
 
     this.#tools.classList.toggle("used", !isScripted);
     find("[data-do=undo]").disabled = !this.addressBar.canUndo;
-    this.editor.show(isScripted ? lesson.text : run.text, lesson?.source);
+    this.editor.show(isScripted ? lesson.text : run.text);
     const disabled = isScripted ? undefined : disabledRule(run.text);
     this.screen.showBanner(...(disabled ? this.#disabledRuleBanner(disabled) : []));
     return keepsEvents;

@@ -64,7 +64,7 @@ class LevelView {
 
   drawGame() {
     const { level, execution, is_won: isWon } = this.#game;
-    if (isWon) this.#keepSolution();
+    if (isWon && this.#lab.addressBar.isOwn) this.#keepSolution();
 
     const rule = level.rule
       ? [html("b", {}, "The bug: "), level.flaw]

@@ -78,6 +78,7 @@ export function undo(lab, count) {
 /** @param {Lab} lab */
 export function setSteps(lab, steps) {
   lab.addressBar.replace({ ...lab.addressBar.parts, steps: steps.join("\n") });
+  lab.addressBar.claim();
   lab.followAddress();
 }
 

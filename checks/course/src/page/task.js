@@ -105,7 +105,7 @@ export class TaskView {
     const hasClockStopped = hasActed && viewer.isAtEnd && !viewer.isPlaying;
     this.#status = { openGoal, hasOtherRules, advice, hasActed, hasClockStopped };
     this.#size = clusterSize(run.text);
-    if (this.isSolved && !this.#learner.hasSolved(this.#lesson.source)) {
+    if (this.isSolved && this.#addressBar.isOwn && !this.#learner.hasSolved(this.#lesson.source)) {
       this.#learner.solve(this.#lesson.source);
     }
 

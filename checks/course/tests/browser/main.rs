@@ -386,6 +386,53 @@ fn raftlab_run_repeats_a_saved_session(lab: &Lab, page: &Page) {
     assert_eq!(code, Some(0), "{text}\n{output}");
 }
 
+#[test]
+fn a_draft_survives_a_reload_belongs_to_one_cluster_and_can_be_discarded() {
+    in_window(LAPTOP, &Lab::serve(), |_, page| {
+        let text = || page.evaluate("document.querySelector('#text textarea').value");
+        start_cluster(page);
+        open_text(page);
+        page.fill("Scenario", "up 1");
+        page.see("A draft:");
+
+        page.reload();
+        page.click("Text");
+        page.see("A draft:");
+        assert_eq!(text(), "up 1");
+
+        page.link(&json!({ "scenario": "up 5\nwait 1s" }));
+        page.until("document.querySelector('#text textarea').value.startsWith('up 5')");
+
+        page.evaluate("history.back()");
+        page.until("document.querySelector('#text textarea').value === 'up 1'");
+        page.click("Text");
+        page.click("Discard it");
+        assert!(text().as_str().is_some_and(|text| text.starts_with("up 3")));
+    });
+}
+
+#[test]
+fn a_link_to_a_solved_task_does_not_change_the_progress() {
+    in_window(LAPTOP, &Lab::serve(), |_, page| {
+        let lesson = raftlab_course::lesson::Lesson::open("write").expect("a lesson");
+        page.link(&json!({ "lesson": "write", "slide": lesson.slides.len() }));
+        page.click("Write");
+        page.see("Solved.");
+        let link = page.evaluate("location.href");
+
+        page.start_with_seed(1);
+        page.visit("about:blank");
+        page.visit(link.as_str().expect("an address"));
+        page.see("Your turn.");
+        page.press(END);
+        page.see("Solved.");
+        assert_eq!(
+            page.evaluate("JSON.parse(localStorage['raftlab-progress']).solved"),
+            json!({})
+        );
+    });
+}
+
 fn a_mistake_in_a_scenario_is_shown_with_its_line(_: &Lab, page: &Page) {
     start_cluster(page);
     open_text(page);

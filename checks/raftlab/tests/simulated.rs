@@ -198,7 +198,7 @@ fn random_runs_violate_nothing() {
         "does not disrupt the leader ",
         "link cannot depose the leader ",
         "nothing cannot depose the leader ",
-        "stalled disk is replaced ",
+        "serves despite faults ",
     ] {
         assert!(count(properties, property) > 0, "{property}: {properties}");
     }

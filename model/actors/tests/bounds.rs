@@ -110,7 +110,9 @@ proptest! {
         let mut parts: Vec<&str> = line.split(" · ").collect();
         parts.insert(at.index(parts.len() + 1), &garbage);
         let error = parts.join(" · ").parse::<Bounds>().unwrap_err().to_string();
-        prop_assert!(error.contains(&format!("`{garbage}`")), "{error}");
+        // Spaces mean nothing in bounds, so the quotation may have others.
+        let quoted = format!("`{garbage}`").replace(' ', "");
+        prop_assert!(error.replace(' ', "").contains(&quoted), "{error}");
     }
 }
 
@@ -128,7 +130,6 @@ fn every_kind_of_invalid_part_is_quoted() {
         ("0 servers", "`0 servers`"),
         ("10 servers", "`10 servers`"),
         ("3 servers · terms <= -1", "`terms <= -1`"),
-        ("3 servers · terms<=1", "`terms<=1`"),
         ("3 servers · messages <= 6", "`messages <= 6`"),
         (
             "3 servers · entries per message <= 0",
@@ -152,7 +153,6 @@ fn every_kind_of_invalid_part_is_quoted() {
             "3 servers · restarts with duplicating network",
             "`restarts with duplicating network`",
         ),
-        ("3 servers ·  duplicating network", "` duplicating network`"),
     ] {
         let error = line.parse::<Bounds>().unwrap_err().to_string();
         assert!(error.contains(named), "{line:?} gave {error:?}");

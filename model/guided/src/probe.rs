@@ -58,10 +58,10 @@ impl Prober {
         let checks = |claim: &Property| probing.claims.iter().any(|own| own.name == claim.name);
         let features = cluster.bounds().features;
         let withstands_faults = features.pre_vote && features.check_quorum;
+        let has_faults = withstands_faults || probing.always_draws_faults;
         Prober {
-            draws_faults: checks(&SERVES_DESPITE_FAULTS)
-                && (withstands_faults || probing.always_draws_faults),
-            must_stay: checks(&LEADER_STAYS) && withstands_faults,
+            draws_faults: checks(&SERVES_DESPITE_FAULTS) && has_faults,
+            must_stay: checks(&LEADER_STAYS) && has_faults,
             // Few worlds withstand faults, and those have many more cases to try.
             percent: match (probing.is_goal, withstands_faults) {
                 _ if probing.claims.is_empty() => 0,

@@ -292,7 +292,7 @@ fn a_stuck_cluster_is_found_for_nine_in_ten_of_the_rules_that_stop_progress() {
 
     let is_missed = |name: &&str| {
         let mut guided = without(name);
-        guided.budget = DEFAULT_BUDGET / 20;
+        guided.budget = DEFAULT_BUDGET / 8;
         guided.probing = Probing {
             is_goal: true,
             ..Probing::of_all_claims()

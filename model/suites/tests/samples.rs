@@ -8,10 +8,9 @@ use raftlab_suites::samples::{SAMPLES, Subject};
 #[test]
 #[ignore = "slow"]
 fn the_sample_of_check_uses_every_two_features_together() {
-    let (found, covered) = SAMPLES[0]
-        .guided(Method::default())
-        .search(&|_| ())
-        .unwrap();
+    let sample = SAMPLES.iter().find(|sample| sample.name == "pairs");
+    let guided = sample.unwrap().guided(Method::default());
+    let (found, covered) = guided.search(&|_| ()).unwrap();
     assert_eq!(found.map(|found| found.violation.why), None);
 
     let missing = covered

@@ -150,7 +150,7 @@ fn liveness_violations_describe_what_follows() {
         .and_then(|event| event.violation.as_ref());
     assert_eq!(
         violation.map(|violation| violation.text.as_str()),
-        Some("after the events that follow, none of n1, n2 leads in the end")
+        Some("after the events that follow, the cluster is stuck: no leader is elected")
     );
     let drawn = draw::text(&stream, 5000);
     assert!(drawn.contains("n1 steps down in term 2"), "{drawn}");

@@ -124,7 +124,7 @@ impl Tabs {
         let mut all = self.all.lock();
         if let Some((name, _)) = url.strip_prefix('/').and_then(|rest| rest.split_once('/')) {
             if !all.iter().any(|tab| tab.world.name == name) {
-                all.extend(World::named(name).map(Tab::new));
+                all.extend(found::world_named(name).map(Tab::new));
             }
             if let Some(tab) = all.iter().find(|tab| tab.world.name == name) {
                 return (Arc::clone(tab), &url[1 + name.len()..]);
@@ -231,7 +231,7 @@ impl Explorer {
         // The files of a world are found relative to its address, so that must end with a slash.
         if let Some(name) = file
             .strip_prefix('/')
-            .filter(|name| World::named(name).is_some())
+            .filter(|name| found::world_named(name).is_some())
         {
             return Response::Moved(format!("/{name}/"));
         }

@@ -64,7 +64,7 @@ fn the_old_and_the_new_name_for_the_entries_that_stay_after_a_snapshot_never_mee
     let names = |help| {
         let mut settings = translate(&["--snapshot-count=10".into()], help).settings;
         settings.remove("snapshot-count");
-        Vec::from_iter(settings.into_keys())
+        settings.into_keys().collect::<Vec<_>>()
     };
     let of_3_6 = "--experimental-snapshot-catchup-entries\n--snapshot-catchup-entries\n";
     assert_eq!(names(of_3_6), ["snapshot-catchup-entries"]);

@@ -25,6 +25,17 @@ pub struct Found {
     pub path: String,
 }
 
+/// Returns the world that a `name` in an address describes, if there is one.
+pub fn world_named(name: &str) -> Option<World> {
+    World::named(name).or_else(|| {
+        let world = Found::parse(name)?.world()?;
+        Some(World {
+            name: name.into(),
+            ..world
+        })
+    })
+}
+
 impl Found {
     /// Returns the name of the world in addresses.
     pub fn name(&self) -> String {
@@ -40,7 +51,7 @@ impl Found {
     }
 
     /// Reads a [`name`](Found::name).
-    pub fn parse(name: &str) -> Option<Found> {
+    fn parse(name: &str) -> Option<Found> {
         let fields: Vec<_> = name
             .split(';')
             .map(|field| percent_decode_str(field).decode_utf8_lossy())
@@ -81,7 +92,7 @@ impl Found {
     }
 
     /// Returns the world that opens at the example. Returns `None` if the path does not answer the question.
-    pub fn world(self) -> Option<World> {
+    fn world(self) -> Option<World> {
         let world = self.empty_world();
         let question = Question::parse(&self.question, Quantifier::Sometimes).ok()?;
         let execution = super::steps::follow(&world.model, &self.path)?;

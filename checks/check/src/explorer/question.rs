@@ -10,7 +10,7 @@ use raftlab_search::Cancellation;
 use raftlab_traces::browse;
 use raftlab_traces::execution::Execution;
 
-use super::found::Found;
+use super::found::{Found, world_named};
 use super::world::{Reply, World};
 use crate::plan::Plan;
 use crate::report::{answer, guided};
@@ -108,7 +108,7 @@ fn found(origin: &World, question: Question, example: &Example) -> Outcome {
     if let Ok(path) = browse::path(&found.empty_world().model, labels) {
         found.path = path;
         let name = found.name();
-        if World::named(&name).is_some() {
+        if world_named(&name).is_some() {
             return Outcome::Example(name);
         }
     }

@@ -9,8 +9,6 @@ use raftlab_traces::gallery::{self, Counterexample};
 use raftlab_traces::trace::{Trace, TraceError};
 use serde::Serialize;
 
-use super::found::Found;
-
 /// Name of the world for free play. With a disabled rule, a hyphen and the name of that rule follow.
 const FREE_PLAY: &str = "play";
 
@@ -106,16 +104,14 @@ impl World {
         Ok(worlds)
     }
 
-    /// Returns the world that a `name` in an address describes, if there is one.
+    /// Returns the world of a story, of a rule or of free play that has this `name` in addresses, if there is one.
     pub(super) fn named(name: &str) -> Option<World> {
         let world = if let Some(story) = name.strip_prefix(STORY) {
             World::of_story(story)?
         } else if let Some(rule) = name.strip_prefix(RULE) {
             World::of_rule(gallery::named(rule)?)?
-        } else if let Some(rest) = name.strip_prefix(FREE_PLAY) {
-            World::of_free_play(rest)?
         } else {
-            Found::parse(name)?.world()?
+            World::of_free_play(name.strip_prefix(FREE_PLAY)?)?
         };
         Some(World {
             name: name.into(),

@@ -135,7 +135,11 @@ fn most_of_300_runs_with_random_clicks_pass() {
     let is_busy = AtomicBool::new(true);
     let when_busy = std::thread::scope(|scope| {
         for _ in 0..2 * rayon::current_num_threads() {
-            scope.spawn(|| while is_busy.load(Ordering::Relaxed) {});
+            scope.spawn(|| {
+                while is_busy.load(Ordering::Relaxed) {
+                    std::hint::spin_loop();
+                }
+            });
         }
         let played = scope.spawn(|| play_seeds(1150..1300)).join();
         is_busy.store(false, Ordering::Relaxed);

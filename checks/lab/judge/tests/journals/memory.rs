@@ -10,9 +10,7 @@ use raftlab_replica::telemetry::journal::{Reader, Record, named};
 use raftlab_testing::cluster::ManualCluster;
 use raftlab_testing::wording;
 
-use super::helpers::{
-    DIVERGED, PASSED, REFUSED, VACUOUS, VIOLATED, findings, grade, put, scratch, validate,
-};
+use super::helpers::{DIVERGED, PASSED, REFUSED, VACUOUS, VIOLATED, findings, grade, put, scratch};
 use super::recorded_cluster::{Validate, recorded};
 
 type Journals = BTreeMap<ServerId, Vec<Vec<Record>>>;

@@ -1,6 +1,6 @@
 //! The cause of an outage.
 //!
-//! That is a set of faults whose [conditions](super::conditions) leave no working cluster, or none around the present
+//! That is a set of faults that leaves no working cluster, by `conditions.rs`, or none around the present
 //! leader, and from which no fault can be left out. Faults that make their part only unreliable are blamed only where
 //! the others do not explain the outage. If nothing explains most of it, its cause is not known.
 
@@ -51,9 +51,9 @@ pub enum Effect {
 pub struct UnusedMajority {
     /// Its servers, which no fault impairs.
     pub servers: Vec<String>,
-    /// When it was not used.
+    /// Period in which it was not used.
     pub span: Span,
-    /// What holds it back, if that is known.
+    /// The server that holds it back, if that is known.
     pub hindrance: Option<Hindrance>,
 }
 

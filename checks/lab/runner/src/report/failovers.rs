@@ -1,7 +1,7 @@
 //! Changes of leader, each with its cause.
 //!
 //! The crash of a leader is the cause of the next election. Other faults are the cause only if the
-//! [condition](super::conditions) of the cluster, when the candidate stopped hearing from the leader, explains that
+//! condition of the cluster (`conditions.rs`), when the candidate stopped hearing from the leader, explains that
 //! silence. A slow disk must also show in the samples. Without such faults, the servers' own reason is the cause.
 
 use raftlab_monitoring::roles::Leadership;

@@ -19,14 +19,14 @@ use raftlab_sim::server::CLUSTER;
 /// Number of steps after which a journal is written to its file.
 const FLUSHES_EVERY: u64 = 256;
 
-/// Where the inputs of all cores go. All clones share them.
+/// The destination of the inputs of all cores. All clones share it.
 #[derive(Clone, Debug)]
 pub enum Inputs {
-    /// Nowhere.
+    /// The inputs are not kept.
     Dropped,
-    /// To memory, which is fast for short runs.
+    /// They stay in memory, which is fast for short runs.
     Memory(Recorder),
-    /// To files, so that a run can be long.
+    /// They are written to files, so that a run can be long.
     Files(Arc<Mutex<Files>>),
 }
 

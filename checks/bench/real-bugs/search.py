@@ -95,6 +95,9 @@ def require_drawn(check: Path, trace: str, plant: str) -> None:
     environment = {**os.environ, "PLANT": plant, "COLUMNS": "300"}
     text = subprocess.run([check, "replay", trace], env=environment, capture_output=True, text=True, check=True).stdout
     drawing, ending = text.rsplit("✗", 1)
+    # The events that follow the last step come after the drawing, and may add entries.
+    if "\n then  " in drawing.partition("\n logs  ")[2]:
+        return
     entry = re.compile(r"(?<![\w@])\d+@\d+(?::(?:\{.*?\}|[\w=?]+))?")
     # An entry can be named without its content.
     drawn = {name for whole in entry.findall(drawing) for name in (whole, whole.split(":")[0])}

@@ -83,9 +83,7 @@ pub fn colored_text(stream: &Stream, width: usize, red: Red) -> String {
         lines.extend(row.lines(&columns, &stream.servers, red));
     }
 
-    for event in &stream.sequel {
-        lines.extend(hanging(" then  ", &wrap(event, width.saturating_sub(STEP))));
-    }
+    // The logs are those after the last step, so they come before the events that follow it and may change them.
     if let Some(last) = frames.last()
         && !is_alone
         && last.after.iter().any(|server| has_log(server))
@@ -95,6 +93,9 @@ pub fn colored_text(stream: &Stream, width: usize, red: Red) -> String {
             " logs  ",
             &final_logs(&stream.servers, &last.after, width.saturating_sub(STEP)),
         ));
+    }
+    for event in &stream.sequel {
+        lines.extend(hanging(" then  ", &wrap(event, width.saturating_sub(STEP))));
     }
     if let Some(ending) = named_ending(stream) {
         lines.push(String::new());

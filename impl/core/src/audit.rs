@@ -19,8 +19,8 @@
 
 use alloc::collections::BTreeSet;
 use alloc::format;
-use alloc::string::String;
-use core::fmt::Debug;
+use alloc::string::{String, ToString};
+use core::fmt::Display;
 
 use crate::driver::timers::Link;
 use crate::driver::{Driver, Growth, Timers};
@@ -42,14 +42,19 @@ pub struct Audit {
 }
 
 impl Audit {
-    fn stored<T: PartialEq + Debug>(&mut self, name: &'static str, in_memory: &T, on_disk: &T) {
-        if in_memory != on_disk {
-            let clause = || {
-                format!(
-                    "its `{name}` is {on_disk:?} on disk, but should be {in_memory:?}, as in memory"
-                )
-            };
-            self.differs_from_disk.get_or_insert_with(clause);
+    fn stored<T: PartialEq + Display>(
+        &mut self,
+        name: &'static str,
+        in_memory: Option<&T>,
+        on_disk: Option<&T>,
+    ) {
+        if in_memory != on_disk && self.differs_from_disk.is_none() {
+            let text = |value: Option<&T>| value.map_or("none".to_string(), T::to_string);
+            self.differs_from_disk = Some(format!(
+                "its `{name}` is {} on disk, but should be {}, as in memory",
+                text(on_disk),
+                text(in_memory)
+            ));
         }
     }
 
@@ -132,11 +137,11 @@ impl Raft {
             promise: saved_promise,
         }) = disk
         {
-            audit.stored("term", term, saved_term);
-            audit.stored("voted_for", voted_for, saved_vote);
-            audit.stored("snapshot", snapshot, saved_snapshot);
-            audit.stored("log", log, saved_log);
-            audit.stored("promise", promise, saved_promise);
+            audit.stored("term", Some(term), Some(saved_term));
+            audit.stored("voted_for", voted_for.as_ref(), saved_vote.as_ref());
+            audit.stored("snapshot", snapshot.as_ref(), saved_snapshot.as_ref());
+            audit.stored("log", Some(log), Some(saved_log));
+            audit.stored("promise", Some(promise), Some(saved_promise));
         }
 
         // The derived fields must match their definitions.

@@ -105,10 +105,11 @@ impl Plan {
         let settings = Settings::draw(&mut random, is_large, duration);
         let servers = settings.servers.into();
 
-        // Draw the check from those that a correct cluster with these settings must pass. `LastingFaults` stands for
-        // many cases, so it is preferred where it is possible.
+        // Draw the check from those that a correct cluster with these settings must pass. `LastingFaults` has many
+        // cases with five servers, so it is preferred there.
         let possible = Check::guaranteed(&settings);
-        let prefers_lasting = possible.contains(&Check::LastingFaults) && random.one_in(2);
+        let prefers_lasting =
+            servers >= 5 && possible.contains(&Check::LastingFaults) && random.one_in(2);
         let check = if is_large {
             // Successive large runs take the large checks in turn.
             let turn = seed / LARGE_EVERY % Check::LARGE.len() as u64;

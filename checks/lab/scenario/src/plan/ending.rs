@@ -4,6 +4,8 @@
 //! removed, or may have lost its log, as an operator would. It also promotes those that may have been
 //! demoted. Then the members are known, and lines can name them.
 
+use std::iter::repeat_with;
+
 use raftlab_common::faults::{Fault as Lasting, Faults};
 use raftlab_common::random::Rng;
 use raftlab_core::ServerId;
@@ -23,6 +25,9 @@ const NO_LEAK: &str = "an idle cluster has no pending work";
 /// in a data centre.
 pub const LARGE_FLAGS: &str =
     "--link-bandwidth 2500KB --disk-bandwidth 2500KB --snapshot-bytes 100KB";
+
+/// Number of times that [`Check::LastingFaults`] takes the majority from the leader.
+const LEADERS_REPLACED: usize = 3;
 
 /// Lines that end the load. They precede each single write that must succeed, because the sessions of the load could
 /// otherwise push out that of the write.
@@ -356,10 +361,35 @@ impl Plan {
 
     /// Returns the lines of [`Check::LastingFaults`]. Each of the `members` is a voter, and the first one leads.
     fn lasting_faults(&self, members: &[ServerId]) -> Part {
-        let is_majority = |group: &[u64]| 2 * group.len() > members.len();
+        let servers = members.len() as u64;
+        let is_majority = |count: usize| 2 * count > members.len();
         let mut rng = Rng::for_walk(self.seed, 0);
-        let faults = Faults::draw(members.len() as u64, is_majority, &mut rng);
+        let mut drawn =
+            repeat_with(|| Faults::draw(servers, |group| is_majority(group.len()), &mut rng));
 
+        // Most faults leave the leader its majority, and then ask little of the cluster. So only the first set may.
+        let replaces_leader = |faults: &Faults| {
+            let helps = |server: &u64| faults.works(*server) && faults.are_linked(1, *server);
+            !faults.works(1) || !is_majority((1..=servers).filter(helps).count())
+        };
+        let first = drawn.next();
+        let later = drawn.filter(replaces_leader).take(LEADERS_REPLACED);
+        let episodes: Vec<_> = first
+            .into_iter()
+            .chain(later)
+            .map(|faults| self.serves_despite(faults, members))
+            .collect();
+
+        let load = Command::Load(self.load.clone());
+        let repair = format!(
+            "heal\ntry start all\n{load}\n{RECOVERS}{}",
+            lead(members[0])
+        );
+        Part::new("the cluster serves despite faults", episodes.join(&repair))
+    }
+
+    /// Returns the lines in which the cluster must serve despite `faults`, which number the `members` from 1.
+    fn serves_despite(&self, faults: Faults, members: &[ServerId]) -> String {
         let name = |number: u64| members[usize::try_from(number - 1).unwrap_or_default()];
         let line = |fault| match fault {
             Lasting::Cut(from, to) => format!("partition {} | {} one-way\n", name(from), name(to)),
@@ -369,14 +399,11 @@ impl Plan {
         let lines: String = faults.iter().map(line).collect();
 
         // The write lets a leader notice that its disk is stalled.
-        Part::new(
-            "the cluster serves despite faults",
-            format!(
-                "{lines}put stalled yes\nwait {}\nexpect a request succeeds within 20s\n{STOP_LOAD}\
-                 put next yes to leader\nexpect next done within 20s\nexpect same leader for {}\n",
-                self.timeouts(20),
-                self.timeouts(8)
-            ),
+        format!(
+            "{lines}put stalled yes\nwait {}\nexpect a request succeeds within 20s\n{STOP_LOAD}\
+             put next yes to leader\nexpect next done within 20s\nexpect same leader for {}\n",
+            self.timeouts(20),
+            self.timeouts(8)
         )
     }
 

@@ -3,13 +3,13 @@
 use std::path::Path;
 
 use raftlab_prover::language::{Specification, rust};
-use raftlab_prover::proof::OBLIGATIONS_PAGE;
+use raftlab_prover::proof::obligations_page;
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
-    // Cargo also runs this again after a change of the page, because `raftlab-prover` includes that file.
+    // Cargo also runs this again after a change of the page, because this script includes that file.
     println!("cargo::rerun-if-changed=build.rs");
 
-    match Specification::parse(&[OBLIGATIONS_PAGE])
+    match Specification::parse(&[obligations_page(include_str!("OBLIGATIONS.md"))])
         .and_then(|obligations| rust::translate(&obligations))
     {
         Ok(code) => std::fs::write(

@@ -4,9 +4,10 @@ use raftlab_actors::Weakening;
 use raftlab_runner::simulated::host_bugs::simulated;
 use raftlab_scenario::library::SCENARIOS;
 use raftlab_scenario::{Command, Load, Scenario, Syntax, lesson};
-use raftlab_traces::gallery::{self, Code, Counterexample};
+use raftlab_traces::gallery::{self, Counterexample};
 use serde::Serialize;
 
+use crate::code::{SourceLine, source_line};
 use crate::lesson::{BASIC_LESSONS, COURSE, Lesson};
 use crate::puzzle::{self, Puzzle};
 
@@ -83,8 +84,8 @@ pub struct GalleryEntry {
     /// True if this is a second counterexample for a rule of the core that is listed under its own name.
     is_variant: bool,
     /// Line that upholds the rule.
-    #[cfg_attr(test, ts(type = "{ file: string, line: number, text: string }"))]
-    pub code: Option<Code>,
+    #[cfg_attr(test, ts(type = "{ place: string, text: string }"))]
+    pub code: Option<SourceLine>,
 }
 
 /// Returns the catalogue.
@@ -163,9 +164,9 @@ fn with_light_load(text: &str, scenario: &Scenario) -> String {
 
 fn gallery_entry(counterexample: &'static Counterexample) -> GalleryEntry {
     let name = counterexample.name;
-    let (consequence, code) = match counterexample.weakening {
-        Weakening::Rule(rule) => (rule.consequence(), gallery::code(rule)),
-        Weakening::HostBug(bug) => (counterexample.title, crate::code::preventing(bug)),
+    let consequence = match counterexample.weakening {
+        Weakening::Rule(rule) => rule.consequence(),
+        Weakening::HostBug(_) => counterexample.title,
     };
     let is_variant =
         matches!(counterexample.weakening, Weakening::Rule(rule) if rule.name() != name);
@@ -178,6 +179,6 @@ fn gallery_entry(counterexample: &'static Counterexample) -> GalleryEntry {
         property: counterexample.property,
         is_simulated: simulated(counterexample).is_ok(),
         is_variant,
-        code,
+        code: source_line(counterexample.weakening),
     }
 }

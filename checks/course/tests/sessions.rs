@@ -35,7 +35,12 @@ fn every_rule_has_a_line_of_code() {
         assert!(rules.iter().any(|listed| listed.name == name), "{name}");
     }
     for rule in rules {
-        assert!(rule.code.is_some(), "{}", rule.name);
+        let code = rule.code.as_ref().expect(rule.name);
+        // The lines of rules are looked up, and have numbers. Those of host bugs are quoted.
+        if !code.place.contains(':') {
+            let source = std::fs::read_to_string(format!("../../{}", code.place)).unwrap();
+            assert!(source.contains(&code.text), "{}: {code:?}", rule.name);
+        }
     }
 }
 

@@ -146,6 +146,10 @@ pub use rule::Rule;
 pub use session::{Opened, Request, Sequence, SessionId, SessionOutcome, Sessions};
 pub use types::{Command, Index, LogId, ReadId, Round, ServerId, Span, Term, Time};
 
+/// The path in the repository and the text of each file of this crate. No line ends in a carriage return.
+#[cfg(feature = "weaken")]
+pub const SOURCE: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/source.rs"));
+
 #[cfg(not(feature = "weaken"))]
 use rule::{bug_insertion_point, guard, rule};
 #[cfg(feature = "weaken")]

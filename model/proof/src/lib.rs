@@ -6,3 +6,9 @@
 mod step;
 
 pub use step::{ConfigScan, OBLIGATIONS, ProofObligation, Transition, obligation};
+
+/// The text of the page with the obligations.
+pub const OBLIGATIONS_TEXT: &str = include_str!("../OBLIGATIONS.md");
+
+/// The text of the page that proves them to be enough.
+pub const PROOF_TEXT: &str = include_str!("../PROOF.md");

@@ -166,7 +166,12 @@ fn operators_bind_as_documented() {
 
 #[test]
 fn each_claim_of_the_proof_has_a_sentence() {
-    let proof = Proof::new(None).unwrap();
+    let proof = Proof::new(
+        raftlab_proof::OBLIGATIONS_TEXT,
+        raftlab_proof::PROOF_TEXT,
+        None,
+    )
+    .unwrap();
     proof.obligations().unwrap();
 
     let claims = [

@@ -13,7 +13,7 @@ use raftlab_proof::OBLIGATIONS;
 use raftlab_proof::obligation::{Kind, Role, Words, evaluate};
 use raftlab_prover::language::smt::{Encoding, Query};
 use raftlab_prover::language::{Body, Specification, Statement, Type, rust};
-use raftlab_prover::proof::OBLIGATIONS_PAGE;
+use raftlab_prover::proof::obligations_page;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{RngCore, SeedableRng};
 
@@ -274,7 +274,9 @@ fn questions(specification: &Specification, table: &Table, results: &[bool]) -> 
 
 #[test]
 fn the_tables_keep_and_break_each_obligation() {
-    let tables = boundary_tables(&Specification::parse(&[OBLIGATIONS_PAGE]).unwrap());
+    let tables = boundary_tables(
+        &Specification::parse(&[obligations_page(raftlab_proof::OBLIGATIONS_TEXT)]).unwrap(),
+    );
     for (position, obligation) in OBLIGATIONS.iter().enumerate() {
         let kept = tables
             .iter()
@@ -293,7 +295,8 @@ fn the_tables_keep_and_break_each_obligation() {
 #[test]
 #[ignore = "takes minutes, and needs z3"]
 fn the_solver_agrees_with_the_rust_code() {
-    let specification = Specification::parse(&[OBLIGATIONS_PAGE]).unwrap();
+    let specification =
+        Specification::parse(&[obligations_page(raftlab_proof::OBLIGATIONS_TEXT)]).unwrap();
     let definitions = translated_obligations(&specification);
     let tables = boundary_tables(&specification);
 

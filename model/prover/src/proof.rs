@@ -12,15 +12,7 @@ use crate::language::{
     Statement, Type,
 };
 
-/// The page with the obligations.
-pub const OBLIGATIONS_PAGE: Page = Page {
-    name: "model/proof/OBLIGATIONS.md",
-    text: include_str!("../../proof/OBLIGATIONS.md"),
-};
-const PROOF_PAGE: Page = Page {
-    name: "model/proof/PROOF.md",
-    text: include_str!("../../proof/PROOF.md"),
-};
+const PROOF_PAGE: &str = "model/proof/PROOF.md";
 
 /// Names for the servers, the messages and a read of the small instance. `small.smt2` gives them their values.
 const SMALL_NAMES: Page = Page {
@@ -53,14 +45,31 @@ pub struct SmallQuery {
     pub commands: String,
 }
 
+/// Returns the page of the obligations, with this `text`.
+pub fn obligations_page(text: &'static str) -> Page {
+    Page {
+        name: "model/proof/OBLIGATIONS.md",
+        text,
+    }
+}
+
 impl Proof {
-    /// Reads the proof. The obligation named by `without` is no longer required of a step.
+    /// Reads the texts of both pages. The obligation named by `without` is no longer required of a step.
     ///
     /// # Errors
     ///
     /// Returns the first mistake in the pages, with its line.
-    pub fn new(without: Option<&str>) -> Result<Proof, Error> {
-        let specification = Specification::parse(&[OBLIGATIONS_PAGE, PROOF_PAGE, SMALL_NAMES])?;
+    pub fn new(
+        obligations: &'static str,
+        proof: &'static str,
+        without: Option<&str>,
+    ) -> Result<Proof, Error> {
+        let proof = Page {
+            name: PROOF_PAGE,
+            text: proof,
+        };
+        let pages = [obligations_page(obligations), proof, SMALL_NAMES];
+        let specification = Specification::parse(&pages)?;
         Ok(Proof {
             specification,
             without: without.map(String::from),
@@ -128,7 +137,7 @@ impl Proof {
         // condition has no statement of its own, so it is labelled with the first case and "or any other case".
         let Some(first_case) = self.all(Keyword::Case).next() else {
             let place = Place {
-                page: PROOF_PAGE.name,
+                page: PROOF_PAGE,
                 line: 1,
             };
             return Err(Error {

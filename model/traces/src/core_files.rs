@@ -4,11 +4,9 @@
 
 use std::collections::BTreeSet;
 
+use raftlab_core::SOURCE;
 use serde::Serialize;
 use siphasher::sip::SipHasher13;
-
-/// The path in the repository and the text of each file. No line ends in a carriage return.
-pub(crate) const FILES: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/core.rs"));
 
 /// The [`checksums`] of the last core that has passed a whole search.
 const RECORDED: &str = include_str!("../searched-core.txt");
@@ -27,7 +25,7 @@ pub struct Code {
 /// Returns a line for each file of this core, with its checksum and its path, and one for each of its functions, which
 /// also has the name.
 pub fn checksums() -> Vec<String> {
-    FILES.iter().flat_map(|file| checksums_of(*file)).collect()
+    SOURCE.iter().flat_map(|file| checksums_of(*file)).collect()
 }
 
 /// Returns the lines of [`checksums`] for one file, which is given by its path and its text.
@@ -56,7 +54,7 @@ pub fn differing(present: &[String], recorded: &str) -> Vec<String> {
 /// Returns the functions that are changed or new since the last whole search.
 pub fn edits() -> Vec<Code> {
     let of_file = |file: &(&'static str, &str)| edits_in(*file, RECORDED);
-    FILES.iter().flat_map(of_file).collect()
+    SOURCE.iter().flat_map(of_file).collect()
 }
 
 /// Returns the functions of a file whose [`checksums`] are not `recorded`. If it has changed elsewhere, returns its first line.

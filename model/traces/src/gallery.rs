@@ -35,6 +35,8 @@ use std::sync::LazyLock;
 use raftlab_actors::{Bounds, Property, RaftModel, Setup, Weakening};
 use raftlab_common::suggest::unknown;
 use raftlab_common::{Failure, Verdict};
+use raftlab_counterexamples::RULES;
+pub use raftlab_counterexamples::STORIES;
 use raftlab_viewer::stream::{Detail, Stream};
 
 pub use crate::core_files::Code;
@@ -43,12 +45,6 @@ use crate::trace::{Trace, columns};
 pub use code::code;
 pub use index::index;
 pub use searched::{End, Searched, counted_states};
-
-/// Name and text of each trace in `counterexamples/rules/`, sorted by name.
-const TRACES: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/traces.rs"));
-
-/// Name and text of each story in `counterexamples/`, sorted by name.
-pub const STORIES: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/stories.rs"));
 
 /// A rule of Raft, and what breaks without it.
 #[derive(Clone, Debug)]
@@ -93,7 +89,7 @@ pub fn all() -> impl Iterator<Item = &'static Counterexample> + Clone {
             Counterexample::parse(name, trace)
                 .unwrap_or_else(|error| panic!("counterexamples/rules/{name}.trace: {error}"))
         };
-        let mut entries: Vec<_> = TRACES.iter().map(parse).collect();
+        let mut entries: Vec<_> = RULES.iter().map(parse).collect();
         entries.sort_by_key(|entry| entry.order);
         entries
     });
@@ -132,7 +128,7 @@ pub fn find(name: &str) -> Result<&'static Counterexample, Failure> {
 ///
 /// Fails with suggestions if there is none.
 pub fn trace(name: &str) -> Result<&'static str, Failure> {
-    let traces = || STORIES.iter().chain(TRACES);
+    let traces = || STORIES.iter().chain(RULES);
     match traces().find(|(known, _)| *known == name) {
         Some((_, text)) => Ok(text),
         None => Err(Failure::usage(unknown(

@@ -172,7 +172,7 @@ export interface Rule {
 name: string, section: string, statement: string, consequence: string, property: string,
 is_simulated: boolean,
 is_variant: boolean,
-code: { file: string, line: number, text: string }, }
+code: { place: string, text: string }, }
 
 export interface Run {
 lines: { line: number, command: any, from_us: number, until_us: number }[],

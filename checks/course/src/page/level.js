@@ -242,7 +242,7 @@ class LevelView {
     return html(
       "div",
       { id: "rule-evidence" },
-      sourceLine({ ...rule.code, file: `The rule in our core, ${rule.code.file}` }),
+      sourceLine({ ...rule.code, place: `The rule in our core, ${rule.code.place}` }),
       links.length > 0 && html("p", {}, html("b", {}, "This bug was reported in: "), links),
     );
   }

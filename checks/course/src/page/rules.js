@@ -72,6 +72,6 @@ function ruleItem(rule, onDisable) {
   );
 }
 
-export function sourceLine({ file, line, text }) {
-  return html("p", { class: "code" }, html("span", {}, `${file}:${line}`), html("code", {}, text));
+export function sourceLine({ place, text }) {
+  return html("p", { class: "code" }, html("span", {}, place), html("code", {}, text));
 }

@@ -1,8 +1,8 @@
 //! The lines of the core that uphold its rules.
 
-use raftlab_core::Rule;
+use raftlab_core::{Rule, SOURCE};
 
-use crate::core_files::{Code, FILES};
+use crate::core_files::Code;
 
 /// The macros that name a rule.
 const MACROS: [&str; 3] = ["guard!(", "rule!(", "bug_insertion_point!("];
@@ -17,7 +17,7 @@ pub fn code(rule: Rule) -> Option<Code> {
         .collect();
     let spellings = [",", "(", ")"].map(|end| format!(", {name}{end}"));
 
-    for (file, source) in FILES {
+    for (file, source) in SOURCE {
         let lines: Vec<_> = source.lines().map(str::trim).collect();
         for (index, line) in lines.iter().enumerate() {
             if line.starts_with("//") || !MACROS.iter().any(|start| line.contains(start)) {

@@ -14,7 +14,7 @@ use raftlab_common::random::Rng;
 use crate::cluster::{Cluster, Map, Position};
 use crate::judge::{Clue, hash};
 use crate::question::late_stage;
-use crate::traits::{ASPECTS, Overview};
+use crate::traits::{ASPECTS, Overview, Traits};
 
 /// Number of steps for which a mistake counts as recent.
 const RECENT_STEPS: usize = 6;
@@ -63,6 +63,8 @@ pub(crate) struct Archive {
     /// Share of the tries that go to promising entries. Some damage needs a long way after the mistake, and some needs
     /// the mistake to be made in a rare state. So visits differ in this.
     promising_percent: usize,
+    /// True if a message is new again when its sender has moved on. Delayed messages then get more tries.
+    notes_senders: bool,
     /// Number of tries since the summaries were last refined, and of the new entries that they have found.
     tries: usize,
     discoveries: usize,
@@ -92,6 +94,7 @@ impl Archive {
             has_aspect,
             promising_percent,
             noted_kinds: noted_kinds.map(|kind| 1 << kind as u32).sum(),
+            notes_senders: rng.one_in(2),
             tries: 0,
             discoveries: 0,
             entries: Vec::new(),
@@ -165,22 +168,22 @@ impl Archive {
         cluster: &Cluster,
     ) -> bool {
         let count = self.seen.len();
+        let outline = |server: &Traits| (server.past, server.commit, server.shape.coarse);
         for server in &overview.servers {
-            self.seen.insert(hash((
-                promise,
-                server.past,
-                server.commit,
-                server.shape.coarse,
-            )));
+            self.seen.insert(hash((promise, outline(server))));
         }
         for id in position.undelivered() {
             let message = cluster.event(id);
             let receiver = overview.servers[message.at];
+            let sender = self
+                .notes_senders
+                .then(|| outline(overview.servers[message.from]));
             self.seen.insert(hash((
                 promise,
                 receiver.past,
                 receiver.commit,
                 message.shape.fine,
+                sender,
             )));
         }
         self.seen.len() > count

@@ -2,7 +2,7 @@
 //! often gets few, and five servers: its story has many steps, which other features would dilute.
 
 use raftlab_actors::features::DRAWS;
-use raftlab_actors::features::draws::{add_clocks, commands, crashes, heartbeats, reads};
+use raftlab_actors::features::draws::{add_clocks, batching, commands, crashes, heartbeats, reads};
 use raftlab_actors::{Bounds, Kind};
 use raftlab_common::random::Rng;
 
@@ -27,8 +27,15 @@ pub(crate) fn fresh(rng: &mut Rng) -> Bounds {
         }
     }
 
+    add_batching(&mut bounds, rng);
+    // With fewer messages, a short visit has time for more features.
+    let factor = match bounds.servers {
+        1 => 4,
+        2 => 2,
+        _ => 1,
+    };
     let count = rng.one_of(&[2, 3, 3, 4, 4, 4, 5, 5, 5, 6, 6, 8, 12]);
-    add_features(&mut bounds, count, rng);
+    add_features(&mut bounds, factor * count, rng);
     bounds
 }
 
@@ -45,6 +52,7 @@ pub(crate) fn deep(rng: &mut Rng) -> Bounds {
             add(&mut bounds, rng);
         }
     }
+    add_batching(&mut bounds, rng);
     add_revealing_features(&mut bounds, rng);
     add_features(&mut bounds, rng.one_of(&[0, 0, 1, 1, 2, 3]), rng);
 
@@ -133,12 +141,22 @@ pub(crate) fn small(lead: &Bounds, rng: &mut Rng) -> Bounds {
     bounds
 }
 
+/// A lone server is cheap to search, and is its own majority, which the code often treats apart.
 fn servers(rng: &mut Rng) -> usize {
-    rng.one_of(&[1, 2, 2, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 4, 4, 5, 5])
+    rng.one_of(&[
+        1, 1, 1, 1, 2, 2, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 4, 4, 5, 5,
+    ])
 }
 
 fn terms(rng: &mut Rng) -> u64 {
     rng.one_of(&[2, 3, 3, 4, 4, 5, 6])
+}
+
+/// Real servers always send several entries in a message, so half of the worlds do.
+fn add_batching(bounds: &mut Bounds, rng: &mut Rng) {
+    if rng.one_in(2) {
+        batching(bounds, rng);
+    }
 }
 
 /// A mistake about what is on disk does harm only in a crash, and one about who leads may show only in a read.

@@ -127,7 +127,8 @@ pub(super) fn transfers(bounds: &mut Bounds, rng: &mut Rng) {
     allow(&mut bounds.max_transfers, &[1, 2], rng);
 }
 
-pub(super) fn batching(bounds: &mut Bounds, rng: &mut Rng) {
+/// Lets a message carry several entries.
+pub fn batching(bounds: &mut Bounds, rng: &mut Rng) {
     bounds.max_entries = rng.one_of(&[2, 4]);
     allow(&mut bounds.max_groups, &[0, 0, 0, 2], rng);
 }

@@ -30,7 +30,7 @@ pub const SERVES: Property = Property {
     name: "the cluster serves",
     class: Class::Progress,
     section: "§2, §5.6",
-    statement: "once all faults stop, a leader commits a new write and answers a read, its configuration is committed, \
+    statement: "once all faults stop, a leader commits a new write and answers a read, its configuration is committed and can be changed, \
                 and each member catches up",
     witness: Some(LEADER_ELECTED),
     // It names no server, so other names only give another fair schedule.

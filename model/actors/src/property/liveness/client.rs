@@ -1,13 +1,18 @@
 //! The client that watches a cluster until it has served. It knows no design: only leaders, logs and answers.
 
 use raftlab_common::faults::Faults;
-use raftlab_core::{Apply, Command, Index, Input, Payload, Raft, ReadId, ServerId, Standing, Term};
+use raftlab_core::{
+    Apply, Change, Command, Index, Input, Payload, Raft, ReadId, ServerId, Standing, Term,
+};
 
 use super::{ELECTION, PATIENCE, WATCH, leader};
 
 /// The command and the read of the client, which differ from all others.
 const WRITE: &[u8] = b"new";
 const READ: ReadId = ReadId(u64::MAX);
+
+/// A server that no world has.
+const NEWCOMER: ServerId = ServerId(10);
 
 /// A server, with the last index that it has applied.
 pub(super) type Member<'a> = (&'a Raft, Index);
@@ -145,6 +150,7 @@ impl Client {
             _ if changes.any(|(index, _)| index > leader.commit()) => {
                 Some("does not commit its configuration")
             }
+            _ if !accepts_a_change(leader) => Some("accepts no change of membership"),
             _ => None,
         }
     }
@@ -190,6 +196,13 @@ impl Client {
         let pair = Some([id, stuck]).filter(|_| stuck != id);
         (format!("the {role} {stuck} is stuck: {lag}"), pair)
     }
+}
+
+/// Returns whether a `leader` would add a learner, or else remove a member, as a design with a limit on their number must.
+fn accepts_a_change(leader: &Raft) -> bool {
+    let removals = leader.membership().servers().map(Change::Remove);
+    let mut changes = [Change::AddLearner(NEWCOMER)].into_iter().chain(removals);
+    changes.any(|change| leader.check_change(&change).is_ok())
 }
 
 fn is_its_write(payload: &Payload) -> bool {

@@ -46,7 +46,7 @@ pub struct SmallQuery {
 }
 
 /// Returns the page of the obligations, with this `text`.
-pub fn obligations_page(text: &'static str) -> Page {
+pub fn obligations_page(text: &'static str) -> Page<'static> {
     Page {
         name: "model/proof/OBLIGATIONS.md",
         text,

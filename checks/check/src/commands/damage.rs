@@ -11,6 +11,7 @@ use raftlab_terminal::WriteOut;
 use raftlab_terminal::console::{labeled_command, wrap_words};
 use raftlab_terminal::rundir::RunDir;
 use raftlab_traces::execution::Violation;
+use raftlab_traces::gallery::Counterexample;
 use raftlab_traces::trace::{NO_RULE, Trace};
 use raftlab_viewer::overview::Part;
 use raftlab_viewer::{BYTES_MAX, page_within};
@@ -130,12 +131,15 @@ impl DamageReport {
         self.json["ending"] == NONE_FOUND
     }
 
-    /// Returns the part of the run's page about the second search.
-    pub(super) fn part(&self) -> Part {
+    /// Returns the part of the run's page about the second search, which was `without` this rule.
+    pub(super) fn part(&self, without: Option<&Counterexample>) -> Part {
+        let subject = without.map_or("In this core".into(), |rule| {
+            format!("Without the rule {}", rule.name)
+        });
         Part {
             title: "What clients would notice".into(),
             verdict: Some(Verdict::Violated),
-            text: vec![format!("In this core, {}.", self.explanation)],
+            text: vec![format!("{subject}, {}.", self.explanation)],
             links: Vec::from_iter(link(
                 if self.guarantee.is_some() {
                     "the broken guarantee, step by step"

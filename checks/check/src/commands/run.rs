@@ -81,7 +81,9 @@ fn run_and_report(plan: &Plan, has_hidden_limit: bool, context: &Context) -> Res
 
     let trace = trace.as_deref();
     let detail = detail(plan, context);
-    let part = damage.as_ref().map(DamageReport::part);
+    let part = damage
+        .as_ref()
+        .map(|damage| damage.part(results.plan.without));
     let page = dir.write(PAGE, &page::of_run(&results, trace, part))?;
     let console = &context.console;
     context.print(

@@ -45,6 +45,12 @@ pub fn ask(
     asked: &Asked,
 ) -> Outcome {
     let skipped_steps = prefix.map_or(0, Execution::steps_of_servers);
+    let is_situation = Question::parse(expression, Quantifier::Sometimes)
+        .is_ok_and(|question| question.is_situation());
+    if is_situation && skipped_steps > 0 {
+        let advice = "“Ask from here” needs an expression. To look for this situation from the start, press “Ask”.";
+        return Outcome::Reply(Reply::error(advice.into()));
+    }
     let question =
         match Question::parse_sequence(&[expression], Quantifier::Sometimes, skipped_steps) {
             Ok(question) => question,

@@ -26,6 +26,12 @@ pub(crate) fn of_run(run: &Results, trace: Option<&Path>, damage: Option<Part>) 
     let about = "A world is a small cluster with limits, such as 3 servers, 2 terms and 1 crash. An exhaustive search \
                  tries to visit every state that its world can reach.";
     let mut text = Vec::new();
+    if let Some(rule) = run.plan.without {
+        text.push(format!(
+            "This run disables the rule {}: {}",
+            rule.name, rule.statement
+        ));
+    }
     if !run.plan.request.is_random {
         text.push(about.to_string());
         text.push(format!("This run has explored {}.", effort(run)));

@@ -4,7 +4,6 @@
 /** @import { Timeline } from "#viewer/timeline.js" */
 import { html, icon, svg } from "#viewer/dom.js";
 import { Path, RADIUS } from "#viewer/geometry.js";
-import { clamp } from "#viewer/numbers.js";
 import { failureText } from "#viewer/words.js";
 
 const POSITION = { x: 34, y: 30 };
@@ -12,7 +11,7 @@ const POSITION = { x: 34, y: 30 };
 const LIST_TOP = 60;
 const REQUESTS_SHOWN = 3;
 /** A person at a live cluster can send many writes before the first one has ended. */
-const ANNOUNCED_SHOWN = 20;
+const LIVE_REQUESTS_SHOWN = 20;
 /** Distances from the list of requests at which an arrow may bend, in the order of preference. */
 const BENDS = [50, 100, 150, 200, 250];
 
@@ -21,12 +20,14 @@ export class Client {
   list = html("ul", { class: "rv-requests", "aria-label": "Requests of clients", tabindex: -1 });
   #timeline;
   #introduced;
+  #count;
 
   /**
    * @param {Timeline} timeline
    * @param {Introduced} introduced
    */
-  constructor(timeline, introduced) {
+  constructor(timeline, introduced, { keepsUp = false }) {
+    this.#count = keepsUp ? LIVE_REQUESTS_SHOWN : REQUESTS_SHOWN;
     this.#timeline = timeline;
     this.#introduced = introduced;
   }
@@ -41,8 +42,7 @@ export class Client {
     const unsent = this.#timeline.announced
       .filter(({ command }) => !this.#isSent(command, moment))
       .map((write) => ({ ...write, text: `write ${write.command}` }));
-    const count = clamp(this.#timeline.announced.length + 1, REQUESTS_SHOWN, ANNOUNCED_SHOWN);
-    const requests = [...sent, ...unsent].slice(-count).reverse();
+    const requests = [...sent, ...unsent].slice(-this.#count).reverse();
     const items = requests.map((request) => listItem(request, moment, positions, this.#introduced));
     this.list.replaceChildren(...items);
     // Keys must be able to scroll a long list.

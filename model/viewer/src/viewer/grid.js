@@ -34,7 +34,7 @@ const SNAPSHOT_WIDTH = 11.5;
 /** Width of a column that has only bookkeeping, in em. */
 const BOOKKEEPING_WIDTH = 0.8;
 
-/** Number of the newest entries that are not folded. Bookkeeping does not count. */
+/** Number of the newest entries that are not folded, if there is room. Bookkeeping does not count. */
 const NEWEST_SHOWN = 5;
 /** Minimum number of entries that are worth folding. */
 const FOLDED_MIN = 3;
@@ -118,13 +118,16 @@ export class Grid {
     const json = JSON.stringify([inputs, this.#compared]);
     if (json === this.#drawnFrom) return;
     this.#drawnFrom = json;
-    this.#drawLogs(servers);
+    this.#drawLogs(servers, NEWEST_SHOWN);
   }
 
-  /** Rebuilds the table from the logs of these servers, and scrolls to the newest entry. */
-  #drawLogs(servers) {
+  /**
+   * Rebuilds the table from the logs of these servers, and scrolls to the newest entry. If it folds
+   * entries, it spares as many of the `newest` ones as fit.
+   */
+  #drawLogs(servers, newest) {
     const states = servers.map(({ state }) => state);
-    this.#foldedUpTo = this.#foldsShared ? lastFoldedIndex(states) : 0;
+    this.#foldedUpTo = this.#foldsShared ? lastFoldedIndex(states, newest) : 0;
     const indexes = columnIndexes(states, this.#foldedUpTo);
     this.#voters = this.#timeline.votersAt(this.#moment);
     this.#areVotersDisputed = states.some(
@@ -144,7 +147,10 @@ export class Grid {
     } else {
       this.#drawCommands(servers);
     }
-    requestAnimationFrame(() => this.#scrollToNewest());
+    // The frame of a compared cell juts out by a pixel.
+    const isTooWide = () => this.#table.scrollWidth > this.#table.clientWidth + 1;
+    if (this.#foldsShared && newest > 1 && isTooWide()) this.#drawLogs(servers, newest - 1);
+    else requestAnimationFrame(() => this.#scrollToNewest());
   }
 
   /** Draws every entry, in the column of its index. */
@@ -152,7 +158,8 @@ export class Grid {
     const states = servers.map(({ state }) => state);
     const indexes = this.#columns.map(({ index }) => index);
     const wideColumns = this.#columns.filter(({ isNarrow }) => !isNarrow).length;
-    const isStacked = wideColumns > WIDE_COLUMNS_MAX && servers.length <= HIGH_ROWS_MAX;
+    const mayStack = !this.#foldsShared && servers.length <= HIGH_ROWS_MAX;
+    const isStacked = mayStack && wideColumns > WIDE_COLUMNS_MAX;
     this.#table.classList.toggle("rv-stacked", isStacked);
     this.#setTracks(
       this.#columns.map(({ index, isNarrow }, column) => {
@@ -343,6 +350,8 @@ export class Grid {
     const remains = isGone && remainsOf(deleted, { isReplaced: isShown });
     if (isShown) return [this.#entryBox(entry, state, { isDoomed: deleted && !isGone }), remains];
     if (remains) return remains;
+    const { isNarrow } = this.#columns.find((column) => column.index === index) ?? {};
+    if (isNarrow) return null;
     return index <= lastIndex(state) && html("span", { title: "Older entries are not shown" }, "…");
   }
 
@@ -410,7 +419,7 @@ function foldBox() {
  * newest few entries. Returns 0 if that would save too little.
  * @param {ServerState[]} states
  */
-function lastFoldedIndex(states) {
+function lastFoldedIndex(states, newest) {
   const members = states.filter((state) => !isRetired(state) && lastIndex(state) > 0);
   if (members.length === 0) return 0;
 
@@ -423,7 +432,7 @@ function lastFoldedIndex(states) {
 
   const entries = members.flatMap(({ log }) => log.filter((entry) => !isBookkeeping(entry)));
   const indexes = [...new Set(entries.map(({ index }) => index))].sort((a, b) => a - b);
-  const oldestShown = indexes.at(-NEWEST_SHOWN) ?? indexes[0] ?? shared;
+  const oldestShown = indexes.at(-newest) ?? indexes[0] ?? shared;
   const folded = Math.min(shared, oldestShown) - 1;
   return folded >= FOLDED_MIN ? folded : 0;
 }

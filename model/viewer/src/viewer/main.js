@@ -102,6 +102,7 @@ export class Viewer {
       onServerClick: options.onServerClick ?? ((name) => this.inspect(name)),
       onLinkClick: options.onLinkClick,
       waiting: options.waiting,
+      keepsUp: options.keepsUp,
       onMessageClick: options.onMessageClick ?? ((message) => this.#inspectMessage(message)),
     });
     this.#grid = new Grid(timeline, introduced, { foldsShared: options.keepsUp });
@@ -323,6 +324,8 @@ export class Viewer {
       this.#player.element,
     );
     this.#screen = html("div", { class: "rv-screen" }, this.#caption, scene, controls);
+    const { isEmbedded, keepsUp } = this.#options;
+    this.#screen.classList.toggle("rv-unscaled", !isEmbedded || Boolean(keepsUp));
 
     const sections = [this.#lanes, this.#events, this.#curves].map((part) => part.element);
     this.lists = html(
@@ -333,9 +336,7 @@ export class Viewer {
       fullOutput(this.#timeline),
     );
 
-    const content = this.#options.isEmbedded
-      ? this.#screen
-      : [headline(stream), this.#screen, this.lists];
+    const content = isEmbedded ? this.#screen : [headline(stream), this.#screen, this.lists];
     this.#root = html("div", { class: "rv" }, content);
   }
 
@@ -376,6 +377,7 @@ export class Viewer {
   /** Lets the picture take the part of the window that the headline leaves. */
   #fitScreen() {
     this.#screen.style.setProperty("--above", `${this.#screen.offsetTop}px`);
+    this.#screen.style.setProperty("--stage-height", `${this.#stage.sizeNeeded.height}px`);
   }
 
   #layOutLists() {

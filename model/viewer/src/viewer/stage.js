@@ -68,12 +68,13 @@ export class Stage {
    * @param {Timeline} timeline
    * @param {Introduced} introduced
    */
-  constructor(timeline, introduced, { onServerClick, onLinkClick, onMessageClick, waiting }) {
+  constructor(timeline, introduced, options) {
+    const { onServerClick, onLinkClick, onMessageClick, waiting } = options;
     this.#timeline = timeline;
     this.#introduced = introduced;
     this.#onLinkClick = onLinkClick;
     this.#waiting = waiting;
-    this.#client = new Client(timeline, introduced);
+    this.#client = new Client(timeline, introduced, options);
     this.#traffic = new Traffic(timeline, introduced, onMessageClick);
     this.#quorumLine.hidden = !introduced.has("quorum");
     this.#voterCount.classList.toggle("rv-new", introduced.isNew("quorum"));
@@ -106,6 +107,11 @@ export class Stage {
     );
   }
 
+  /** The size at which the picture is not scaled down, without the client's column. */
+  get sizeNeeded() {
+    return sizeNeeded(this.#timeline.servers.length, Boolean(this.#waiting));
+  }
+
   /** Fits the picture into its frame. */
   resize() {
     // On a narrow screen, the style sheet moves the client's requests below the picture.
@@ -113,7 +119,7 @@ export class Stage {
     const left = this.#timeline.hasClock && !isNarrow ? CLIENT_WIDTH : 0;
 
     const { clientWidth, clientHeight, offsetTop } = this.frame;
-    const needed = sizeNeeded(this.#timeline.servers.length, Boolean(this.#waiting));
+    const needed = this.sizeNeeded;
     const scale = Math.min(clientHeight / needed.height, clientWidth / (needed.width + left)) || 1;
     this.#area = { left, width: clientWidth / scale, height: clientHeight / scale };
 
@@ -408,7 +414,9 @@ function setRing(ring, timer, time) {
 /** Returns the room that a number of servers need, with the messages between them. */
 function sizeNeeded(serverCount, hasCards) {
   if (serverCount <= 3 && !hasCards) return { width: 335, height: 280 };
-  return serverCount <= 5 ? { width: 400, height: 330 } : { width: 460, height: 400 };
+  return serverCount <= 5
+    ? { width: hasCards ? 400 : 375, height: 330 }
+    : { width: 460, height: 400 };
 }
 
 /** Returns the CSS class and the label of a faulty link, or `null` if the link works. */

@@ -28,6 +28,8 @@ const EVENTS_MAX = 6000;
 const RECAP_US = 3e6;
 /** Number of events that the list keeps. */
 const LINES_MAX = 200;
+/** Time for which the page remarks on a leader that has stepped down, in microseconds. */
+const STEP_DOWN_TOLD_US = 15e6;
 /** Section of the dissertation by which a leader without a majority steps down. */
 const QUORUM_RULE = "D 6.2";
 
@@ -47,6 +49,7 @@ const RETRIED =
 const PRE_VOTE =
   "“Pre-vote” means that a server has no leader, and asks whether a majority would elect it.";
 const YOUR_TURN = "The cluster is yours. Click a server to break it. “Finish” checks the run.";
+const NO_SIDE = "A new server would reach both sides of the cut. Press “Heal” first.";
 const GONE = "The cluster is gone. Start a new one with `raftlab demo` or `raftlab up`.";
 
 /**
@@ -83,13 +86,14 @@ class LivePage {
   #sentAt = new Map();
 
   #healButton = this.#tool("Heal", () => this.#do("heal"));
+  #addButton = this.#tool("Add a server", () => this.#addServer());
   #tools = html(
     "div",
     { class: "tools", id: "live-tools" },
     this.#tool("Write", () => this.#do(this.#writeLine())),
     this.#tool("Partition", () => this.#offerPartition()),
     this.#healButton,
-    this.#tool("Add a server", () => this.#do(`add n${this.#news.stream.servers.length + 1}`)),
+    this.#addButton,
     this.#tool("Finish", () => this.#do("down")),
     this.#tool("Charts", () => this.#openCharts()),
   );
@@ -266,7 +270,7 @@ class LivePage {
     const isAsking = ({ role, status }) => role === "pre-candidate" && status !== "down";
     const preVote = Object.values(this.#viewer.state).some(isAsking) ? PRE_VOTE : "";
     const remark = preVote || (retried ? `${retried} ${RETRIED}` : "");
-    if (!stepDown) return remark;
+    if (!stepDown || stepDown.at < time - STEP_DOWN_TOLD_US) return remark;
 
     const { server, after } = stepDown;
     const { status, term } = this.#viewer.state[server];
@@ -306,6 +310,18 @@ class LivePage {
     const value = this.#lastValue + 1;
     const recipient = server ? ` to ${server}` : "";
     return `put x ${value}${recipient} as write-${value}`;
+  }
+
+  async #addServer() {
+    if (this.#news.stream.faults?.some(({ cut, to }) => cut?.length && to === undefined)) {
+      notify(NO_SIDE);
+      return;
+    }
+    this.#addButton.disabled = true;
+    await this.#do(`add n${this.#news.stream.servers.length + 1}`);
+    // The next name is only known once the picture has this server.
+    await pause(2 * POLL_INTERVAL_MS);
+    this.#addButton.disabled = Boolean(this.#news.ended);
   }
 
   #offerServer(name, event) {

@@ -166,6 +166,10 @@ fn the_explorer_loses_an_uncommitted_write_in_free_play() {
 fn the_explorer_asks_from_here() {
     in_window(PROJECTOR, &explorer(""), |_, page| {
         append_a_write(page);
+        page.fill("Question", "an entry was truncated");
+        page.click("Ask from here");
+        page.see("press “Ask”");
+
         page.fill("Question", "a.commitIndex == 2");
         page.click("Ask from here");
         page.see("Yes.");
@@ -220,4 +224,23 @@ fn the_explorer_shows_the_progress_of_a_long_search_and_cancels_it() {
             page.see("the search was interrupted");
         },
     );
+}
+
+#[test]
+fn the_explorer_opens_the_link_to_an_answer_after_a_restart() {
+    in_window(PROJECTOR, &explorer("--max-term 1"), |lab, page| {
+        ask(page, "a.leader && b.candidate && b.term > a.term");
+        page.see("Yes. After step 4");
+        page.see("Step 4 of 4");
+        let link = page.evaluate("location.href");
+        let link = link.as_str().expect("an address");
+
+        // Another process has another port.
+        let restarted = explorer("");
+        let origin = |url: &str| url.split('/').take(3).collect::<Vec<_>>().join("/");
+        page.visit(&link.replace(&origin(&lab.url), &origin(&restarted.url)));
+        page.see("Yes. After step 4");
+        page.see("Step 4 of 4");
+        page.see("terms <= 2");
+    });
 }

@@ -2,8 +2,10 @@
 
 use std::collections::BTreeSet;
 
+use serde_json::Value;
+
 use crate::in_window;
-use crate::page::{Lab, PROJECTOR, Page};
+use crate::page::{Lab, PHONE, PROJECTOR, Page};
 
 /// Returns the different logs of the servers, each with its commitIndex.
 fn logs(page: &Page) -> BTreeSet<String> {
@@ -63,7 +65,8 @@ fn the_live_page_crashes_the_real_leader_and_the_logs_agree_again() {
         let report = page.evaluate(
             "fetch(document.querySelector('#lesson a').href).then((page) => page.text())",
         );
-        assert!(report.as_str().is_some_and(|html| html.contains("PASSED")));
+        let html = report.as_str().expect("a page");
+        assert!(html.contains("PASSED") && html.contains(&format!("try kill {leader}")));
     });
 }
 
@@ -169,4 +172,90 @@ fn the_live_page_says_that_a_script_runs_until_the_user_takes_over() {
         page.see("The cluster is yours");
         assert!(!page.text().contains("A script breaks it"));
     });
+}
+
+/// Returns what the page says about the run, without what changes at each heartbeat.
+fn summary(page: &Page) -> Value {
+    page.evaluate(
+        "['#lesson', '.rv-quorum', '.rv-requests', '.rv-table', '#live-events']
+            .map((part) => document.querySelector(part)?.innerText)",
+    )
+}
+
+#[test]
+fn the_live_page_is_the_same_whenever_it_was_opened() {
+    // With so many heartbeats, seconds have as many events as minutes would.
+    let lab = Lab::live(&["up", "--set", "heartbeat-interval=10ms"]);
+    in_window(PROJECTOR, &lab, |lab, page| {
+        let leader = page.leader(&[]);
+        lab.run(&["kill", if leader == "n1" { "n2" } else { "n1" }]);
+        lab.run(&["start", "all"]);
+        for value in 1..=5 {
+            page.click("Write");
+            assert_eq!(page.outcome(&format!("write x={value}")), "done");
+        }
+
+        // The viewer starts again when it has too many events.
+        page.evaluate("document.querySelector('.rv-stage').dataset.isFirst = true");
+        page.until("!document.querySelector('.rv-stage').dataset.isFirst");
+        page.see("write x=1 confirmed");
+
+        let late = Page::open(lab, PROJECTOR);
+        late.wait("the same as on the page that was open all along", || {
+            (summary(&late) == summary(page)).then_some(())
+        });
+        late.close();
+    });
+}
+
+#[test]
+fn the_live_page_refuses_a_change_of_membership_at_once() {
+    in_window(PROJECTOR, &Lab::up(), |lab, page| {
+        let leader = page.leader(&[]);
+        let mut followers = ["n1", "n2", "n3"]
+            .into_iter()
+            .filter(|name| *name != leader);
+        let (absent, present) = (followers.next().unwrap(), followers.next().unwrap());
+        lab.run(&["isolate", absent]);
+        page.see(&format!("{absent} is cut off"));
+        page.click("Add a server");
+        page.see("Press “Heal” first");
+
+        // The others would be no majority.
+        lab.run(&["wait", "3s"]);
+        page.click(present);
+        page.click("Remove");
+        page.see("The request had no effect");
+
+        lab.run(&["heal"]);
+        lab.run(&["kill", absent]);
+        lab.run(&["kill", &leader]);
+        page.see("no majority");
+        page.click("Add a server");
+        page.see("No server leads");
+    });
+}
+
+#[test]
+fn the_live_page_stays_legible_with_five_servers_and_many_faults() {
+    for window in [PROJECTOR, PHONE] {
+        in_window(
+            window,
+            &Lab::live(&["up", "--servers", "5"]),
+            |lab, page| {
+                for value in 1..=8 {
+                    lab.run(&["put", "x", &value.to_string()]);
+                }
+                lab.run(&["slow-disk", "n2", "300ms"]);
+                lab.run(&["isolate", "n3"]);
+                lab.run(&["kill", "n4"]);
+                page.see("n4 crashes");
+                page.see("Pre-vote");
+
+                page.check_legibility();
+                page.check_screen();
+                page.until("document.querySelector('#live-tools').getBoundingClientRect().bottom <= innerHeight");
+            },
+        );
+    }
 }

@@ -412,6 +412,36 @@ fn a_draft_survives_a_reload_belongs_to_one_cluster_and_can_be_discarded() {
 }
 
 #[test]
+fn each_export_has_what_the_screen_shows() {
+    in_window(LAPTOP, &Lab::serve(), |lab, page| {
+        // A draft of another cluster must play no part.
+        start_cluster(page);
+        open_text(page);
+        page.fill("Scenario", "up 1");
+        page.link(&json!({ "scenario": "up 5\nkill n5\nwait 1s", "at": 9_000_000 }));
+        page.see("5 voters, 1 down");
+
+        page.click("Text");
+        page.click("Save");
+        let text = lab.saved(page, "session.scenario");
+        assert!(
+            text.starts_with("up 5") && text.contains("kill n5"),
+            "{text}"
+        );
+
+        page.click("Save as a report");
+        assert!(lab.saved(page, "session.html").contains("n5 crashes"));
+
+        page.click("Copy the link");
+        page.see("The link is");
+        let link = page.evaluate("location.href");
+        page.visit("about:blank");
+        page.visit(link.as_str().expect("an address"));
+        page.see("5 voters, 1 down");
+    });
+}
+
+#[test]
 fn a_link_to_a_solved_task_does_not_change_the_progress() {
     in_window(LAPTOP, &Lab::serve(), |_, page| {
         let lesson = raftlab_course::lesson::Lesson::open("write").expect("a lesson");

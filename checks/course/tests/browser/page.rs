@@ -127,7 +127,8 @@ impl Lab {
         Lab::live(&["demo", "--no-open"])
     }
 
-    fn live(arguments: &[&str]) -> Lab {
+    /// Starts real servers with these `arguments` of `raftlab`.
+    pub fn live(arguments: &[&str]) -> Lab {
         let dir = TempDir::new().expect("a temporary directory");
         let (cluster, address) =
             Process::start(lab().args(arguments).current_dir(&dir), "watch   ");
@@ -312,6 +313,12 @@ impl Page {
     fn check_layout(&self, window: Window) {
         let hidden = self.evaluate(&format!("({})", include_str!("hidden.js")));
         assert_eq!(hidden, json!([]), "in {window:?}: {}", self.text());
+    }
+
+    /// Checks that no text is smaller than 11 px, or lies on top of another.
+    pub fn check_legibility(&self) {
+        let flaws = self.evaluate(&format!("({})", include_str!("illegible.js")));
+        assert_eq!(flaws, json!([]), "in {:?}: {}", self.window, self.text());
     }
 
     /// Checks that axe-core, which `.ci/page` installs, finds no serious flaw in the light or the dark colours.

@@ -111,6 +111,8 @@ pub enum Fact {
     Checked(Checked),
     /// The current step is done.
     StepDone,
+    /// A person or the demo's story has given this line of the scenario language.
+    Line(String),
     /// Progress of the demo's story.
     Story(Story),
     /// The scenario or the story could not continue.
@@ -589,6 +591,34 @@ impl Record {
             .any(|command| matches!(command, Command::Load(_) | Command::Measure(_)));
         let has_requests = self.setup.requests().next().is_some();
         !self.history.is_empty() || self.setup.scenario.is_none() || has_load || has_requests
+    }
+
+    /// Returns a scenario with the [lines](Fact::Line) of the run, at their times. `None` if there are none.
+    pub fn repetition(&self) -> Option<Vec<String>> {
+        let mut given = self
+            .log
+            .iter()
+            .filter_map(|entry| match &entry.fact {
+                Fact::Line(line) => Some((entry.at_us, line)),
+                _ => None,
+            })
+            .peekable();
+        let (mut previous_us, _) = *given.peek()?;
+
+        let up = Command::Up {
+            servers: self.setup.initial_voters,
+            flags: self.setup.flags.clone(),
+        };
+        let mut lines = vec![up.to_string(), Command::Seed(self.setup.seed).to_string()];
+        for (at_us, line) in given {
+            let pause = Duration::from_millis(at_us.saturating_sub(previous_us) / 1000);
+            if !pause.is_zero() {
+                lines.push(Command::Wait(pause).to_string());
+            }
+            lines.push(line.clone());
+            previous_us = at_us;
+        }
+        Some(lines)
     }
 
     /// Converts a time on the clock of the run to microseconds since its start.

@@ -14,7 +14,7 @@ use raftlab_common::suggest::unknown;
 use raftlab_core::ServerId;
 use raftlab_monitoring::Sample;
 use raftlab_replica::api::StatusDocument;
-use raftlab_scenario::Proposal;
+use raftlab_scenario::{Command, Proposal};
 
 use self::clients::Clients;
 pub use self::clients::{Invocation, LoadListener, Tally};
@@ -183,6 +183,17 @@ impl Recording {
             },
             crashed: None,
         }));
+    }
+
+    /// Records a `command` that a person or a story gives, unless it only waits or ends the run.
+    pub fn add_line(&self, command: &Command) {
+        let line = match command {
+            Command::Up { .. } | Command::Down | Command::Wait(_) | Command::Expect(_) => return,
+            // A fault that is refused does not end this run, so it must not end a repetition.
+            Command::Fault(fault) => Command::Try(fault.clone()).to_string(),
+            command => command.to_string(),
+        };
+        self.add(Fact::Line(line));
     }
 
     /// Records that a person has ended the story, if one is being told.

@@ -181,6 +181,7 @@ impl Show {
             return Ok(());
         };
         let cluster = &self.context.cluster;
+        cluster.run.add_line(command);
         let work = async {
             match command {
                 Command::Up { .. } | Command::Down => Ok(()),

@@ -83,7 +83,7 @@ impl View {
     }
 
     /// Returns the status of the leader.
-    pub(crate) fn of_leader(&self) -> Option<&StatusDocument> {
+    pub fn of_leader(&self) -> Option<&StatusDocument> {
         self.0.get(&self.leader()?)?.as_ref()
     }
 

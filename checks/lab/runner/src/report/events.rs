@@ -59,10 +59,10 @@ impl Timeline {
     }
 
     /// Drops the oldest event. Its effect becomes part of the initial states.
-    pub fn drop_oldest(&mut self) {
-        if let Some(oldest) = self.events.pop_front() {
-            self.initial.extend(oldest.after);
-        }
+    pub fn drop_oldest(&mut self) -> Option<Event> {
+        let oldest = self.events.pop_front()?;
+        self.initial.extend(oldest.after.clone());
+        Some(oldest)
     }
 
     /// Returns the state of each of these servers before the first event. A server that starts later is down then.
@@ -97,7 +97,7 @@ impl Timeline {
     }
 }
 
-fn down() -> ServerState {
+pub(super) fn down() -> ServerState {
     ServerState {
         status: Status::Down,
         ..ServerState::default()

@@ -1,6 +1,6 @@
 //! The story of a cluster of real servers, told piece by piece while it runs.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::path::PathBuf;
 
 use raftlab_judge::journals::{Follower, Options, ReplayFinding};
@@ -25,6 +25,9 @@ const DETAILED_US: u64 = 60_000_000;
 /// Number of events that are kept for a page that opens later.
 const EVENTS_KEPT: usize = 3000;
 
+/// Number of older events of which it gets the outline. Its charts and its list of requests reach back further.
+const OUTLINES_KEPT: usize = 1000;
+
 /// The newest events of a running cluster. Their times are microseconds since the start of the run.
 #[derive(Debug)]
 pub struct LiveStory {
@@ -41,6 +44,10 @@ pub struct LiveStory {
     timeline: Timeline,
     /// Number of old events that the timeline has dropped.
     dropped: usize,
+    /// Those of them that have a request or a new state, without their messages.
+    outlines: VecDeque<Event>,
+    /// States of the servers before these.
+    before_outlines: BTreeMap<String, ServerState>,
     faults: Vec<Fault>,
     quorums: Vec<Quorum>,
     /// Numbers of the changes and of the servers' events from which the quorums were derived.
@@ -72,6 +79,8 @@ impl LiveStory {
             untold: Vec::new(),
             timeline: Timeline::default(),
             dropped: 0,
+            outlines: VecDeque::new(),
+            before_outlines: BTreeMap::new(),
             faults: Vec::new(),
             quorums: Vec::new(),
             quorums_from: (0, 0),
@@ -124,11 +133,31 @@ impl LiveStory {
                 });
             }
             if self.timeline.events.len() > EVENTS_KEPT {
-                self.timeline.drop_oldest();
-                self.dropped += 1;
+                self.drop_oldest();
             }
         }
         Ok(())
+    }
+
+    /// Reduces the oldest event of the timeline to its outline.
+    fn drop_oldest(&mut self) {
+        if self.dropped == 0 {
+            self.before_outlines = self.timeline.initial_states(&[]);
+        }
+        self.dropped += 1;
+        let oldest = self.timeline.drop_oldest();
+        let lasting = oldest.filter(|event| event.request.is_some() || !event.after.is_empty());
+        self.outlines.extend(lasting.map(|event| Event {
+            sent: Vec::new(),
+            delivered: None,
+            ..event
+        }));
+
+        if self.outlines.len() > OUTLINES_KEPT {
+            let forgotten = self.outlines.pop_front().into_iter();
+            self.before_outlines
+                .extend(forgotten.flat_map(|event| event.after));
+        }
     }
 
     /// Reads the new faults and requests of a run.
@@ -194,18 +223,29 @@ impl LiveStory {
             .skip(known.saturating_sub(self.dropped))
     }
 
-    /// Returns a stream with the [events after](LiveStory::events_after) the first `known` ones. Its initial states are
-    /// those before the oldest event that is kept.
+    /// Returns a stream with the [events after](LiveStory::events_after) the first `known` ones. If none is known, the
+    /// outlines of older ones come first, and the initial states are those before them.
     pub fn stream(&self, known: usize) -> Stream {
         let mut servers: Vec<_> = self.timeline.states.keys().cloned().collect();
         servers.sort_by_key(|name| (name.len(), name.clone()));
 
+        let mut initial = self.timeline.initial_states(&servers);
+        if self.dropped > 0 {
+            for (server, state) in &mut initial {
+                *state = self
+                    .before_outlines
+                    .get(server)
+                    .cloned()
+                    .unwrap_or_else(events::down);
+            }
+        }
+        let outlines = self.outlines.iter().filter(|_| known == 0);
         Stream {
             schema: stream::SCHEMA.to_string(),
             unit: Unit::Us,
-            initial: self.timeline.initial_states(&servers),
+            initial,
             servers,
-            events: self.events_after(known).cloned().collect(),
+            events: outlines.chain(self.events_after(known)).cloned().collect(),
             faults: self.faults.clone(),
             quorums: self.quorums.clone(),
             ..Stream::default()

@@ -127,12 +127,28 @@ impl Heading {
     }
 }
 
+/// Returns the command that repeats a run, or a scenario with the actions of a person.
+fn repetition(report: &Report) -> Vec<String> {
+    let Some(mut scenario) = report.record.repetition() else {
+        return vec![report.record.setup.rerun()];
+    };
+    let advice =
+        "# Save this as a file, and give it to `raftlab run`. Other servers may lead then.";
+    scenario.insert(0, advice.into());
+    scenario
+}
+
 /// Returns remarks on what the story leaves out, and on where it comes from.
 fn notes(report: &Report) -> Vec<String> {
     let Report { record, replay, .. } = report;
     let mut notes = Vec::new();
     if replay.as_ref().is_some_and(|replay| replay.events.is_brief) {
-        notes.push("Heartbeats and most of the clients' writes are left out.".to_string());
+        let note = if record.loads.is_empty() {
+            "Heartbeats and other routine messages are left out."
+        } else {
+            "Heartbeats and most writes of the load are left out."
+        };
+        notes.push(note.to_string());
     }
     if let Some(system) = &record.setup.system {
         notes.push(format!(
@@ -244,7 +260,7 @@ fn details(report: &Report) -> Vec<Detail> {
         Detail::new("Checks of this run", report.section(Section::Checks)),
         Detail::new("Replay of the servers' journals", replay),
         Detail::new("Evidence", evidence),
-        Detail::new("Repeat it", vec![report.record.setup.rerun()]),
+        Detail::new("Repeat it", repetition(report)),
     ];
     details.retain(|detail| !detail.lines.is_empty());
     details

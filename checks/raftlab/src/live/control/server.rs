@@ -128,6 +128,8 @@ async fn reply_to(
     context.is_taken_over.send_replace(true);
     cluster.run.take_over();
 
+    cluster.run.add_line(&command);
+
     // The reply says which server the word `leader` stood for, as in "killed n2 (the leader)".
     let leader = resolve_targets(cluster, &mut command).await?;
 

@@ -27,7 +27,7 @@ use raftlab_course::Refused;
 use raftlab_runner::backend::Process;
 use raftlab_runner::cluster::Cluster;
 use raftlab_runner::record::Story;
-use raftlab_scenario::{Command, Fault, Member, Operate, SERVERS_MAX};
+use raftlab_scenario::{Command, Fault, Member, Operate, Proposal, SERVERS_MAX, Target};
 use raftlab_server::http::guard::Access;
 use raftlab_terminal::console::open_for_person;
 use raftlab_viewer::stream::Stream;
@@ -170,23 +170,41 @@ fn last_value(cluster: &Cluster) -> u32 {
 
 /// Carries out the line of a button, exactly as `raftlab do` would.
 async fn command(State(show): State<Arc<Show>>, line: String) -> Response {
+    let command = button_command(&line);
+    let is_change = matches!(command, Ok(Command::Member(_)));
+    let lacks_leader = is_change && show.cluster().look().await.of_leader().is_none();
     blocking(move || {
-        let command = button_command(&line)?;
-        let connection = Connection::open(Some(&show.context.dir))?;
-        let mut replies = connection.send(&command.to_string())?;
-
-        // The news bring the outcome of a client's request. To wait for it would use up the browser's few connections.
-        if matches!(command, Command::Operate(_)) {
-            return Ok(None);
+        let command = command?;
+        if lacks_leader {
+            return Err(Refused::new(
+                "No server leads, and only a leader can change the membership.",
+            ));
         }
-        match replies.receive()? {
-            Reply::Refused { message, .. } => {
-                Err(Refused::new(with_names(message, show.cluster())))
-            }
-            reply => Ok(Some(reply)),
+        // `remove` would repeat a refused request for a long time.
+        if let Command::Member(Member::Remove(Target::Server(server))) = command {
+            send(
+                &show,
+                &Command::Fault(Fault::Propose(Proposal::Remove(server))),
+            )?;
         }
+        send(&show, &command)
     })
     .await
+}
+
+/// Sends a command to the control port, and returns its reply, unless it is a client's request.
+fn send(show: &Show, command: &Command) -> Result<Option<Reply>, Refused> {
+    let connection = Connection::open(Some(&show.context.dir))?;
+    let mut replies = connection.send(&command.to_string())?;
+
+    // The news bring the outcome of a client's request. To wait for it would use up the browser's few connections.
+    if matches!(command, Command::Operate(_)) {
+        return Ok(None);
+    }
+    match replies.receive()? {
+        Reply::Refused { message, .. } => Err(Refused::new(with_names(message, show.cluster()))),
+        reply => Ok(Some(reply)),
+    }
 }
 
 /// Replaces the address of each server in a message by its name.

@@ -26,38 +26,36 @@ jobs:
     strategy:
       matrix:
         include:
-          - { os: ubuntu-22.04, target: x86_64-unknown-linux-gnu }
-          - { os: ubuntu-22.04-arm, target: aarch64-unknown-linux-gnu }
+          - { os: ubuntu-24.04, container: "buildpack-deps:jammy", target: x86_64-unknown-linux-gnu }
+          - { os: ubuntu-24.04-arm, container: "buildpack-deps:jammy", target: aarch64-unknown-linux-gnu }
           - { os: macos-latest, target: aarch64-apple-darwin }
           - { os: windows-latest, target: x86_64-pc-windows-msvc }
     runs-on: ${{ matrix.os }}
+    # A program needs the glibc of the system that has built it. That of Ubuntu 22.04 is 2.35.
+    container: ${{ matrix.container }}
     timeout-minutes: 60
     steps:
       - uses: actions/checkout@v4
+      - if: matrix.container
+        run: |
+          curl --fail --silent --show-error https://sh.rustup.rs | sh -s -- -y --profile minimal
+          echo "$HOME/.cargo/bin" >>"$GITHUB_PATH"
       - name: The committed course has the version of this release
         if: github.ref_type == 'tag'
         run: grep -qF "content=\"raftlab ${GITHUB_REF_NAME#v}\"" checks/course/raftlab.html
-      # One at a time: built together, the server would get the feature that disables rules.
-      - run: for path in checks/check checks/raftlab impl/server; do cargo install --locked --path "$path" --root dist --target-dir target; done
+      - run: .ci/archive dist
       - name: Try the programs outside the checkout
         run: |
-          PATH="$PWD/dist/bin:$PATH" && cd "$RUNNER_TEMP"
-          check run election
-          raftlab run truncated
-          raftlab-server --version
-      - name: Pack
-        env:
-          TARGET: ${{ matrix.target }}
-        run: |
-          name="raftlab-${GITHUB_REF_NAME//\//-}-$TARGET"
-          mkdir "$name" && cp dist/bin/* checks/course/raftlab.html README.md CHANGELOG.md LICENSE "$name"
-          if [ "$RUNNER_OS" = Windows ]; then 7z a "$name.zip" "$name"; else tar czf "$name.tar.gz" "$name"; fi
+          archive=$(echo "$PWD"/dist/*) && cd "$(mktemp -d)"
+          if [ "$RUNNER_OS" = Windows ]; then 7z x "$archive"; else tar xzf "$archive"; fi
+          cd raftlab-*
+          ./check run election
+          ./raftlab run truncated
+          ./raftlab-server --version
       - uses: actions/upload-artifact@v4
         with:
           name: ${{ matrix.target }}
-          path: |
-            raftlab-*.tar.gz
-            raftlab-*.zip
+          path: dist/*
   publish:
     if: github.ref_type == 'tag'
     needs: [page, build]

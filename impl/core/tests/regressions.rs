@@ -1,4 +1,4 @@
-//! Bugs that the core once had.
+//! Edge cases of the core that the model checker cannot see, or that take it long.
 
 use std::sync::Arc;
 
@@ -20,7 +20,7 @@ fn log(entries: &[Entry]) -> Log {
     log
 }
 
-/// The check used to compare the end of the log with itself, so it accepted a gap.
+/// That would leave a gap.
 #[test]
 #[should_panic(expected = "index 5 is not in the log [1@1 2@1]")]
 fn a_log_cannot_be_truncated_after_its_end() {
@@ -55,13 +55,12 @@ fn accepted(raft: &Raft, from: u64, matched: u64) -> Input {
     reply(raft, from, Body::append_reply(answer))
 }
 
-/// In a log without a snapshot, index 0 used to return the entry at index 1.
 #[test]
 fn there_is_no_entry_at_index_0() {
     assert_eq!(log(&[entry(1)]).get(Index(0)), None);
 }
 
-/// A candidate used to keep the beginning of the old leader's snapshot, and to append chunks from the next leader.
+/// Otherwise it would append the next leader's chunks to that beginning.
 #[test]
 fn a_candidate_forgets_the_beginning_of_the_old_leaders_snapshot() {
     let config = Config::new(ServerId(3), Voters::new([1, 2, 3].map(ServerId))).unwrap();
@@ -82,8 +81,7 @@ fn a_candidate_forgets_the_beginning_of_the_old_leaders_snapshot() {
     assert!(n3.incoming().is_none(), "{n3}");
 }
 
-/// A pre-candidate used to stay one after it had voted. A late pre-vote then made it a candidate against the server that
-/// had its vote.
+/// Otherwise a late pre-vote would make it a candidate against the server that has its vote.
 #[test]
 fn a_pre_candidate_that_votes_starts_no_election() {
     let config = Config::new(ServerId(1), Voters::new([1, 2, 3].map(ServerId))).unwrap();
@@ -119,7 +117,7 @@ fn a_pre_candidate_that_votes_starts_no_election() {
     assert_eq!(n1.term(), Term(1), "{n1}");
 }
 
-/// The leader used to send the rest of its log to the follower whose acknowledgement committed the removal.
+/// Not even the rest of its log goes to the follower whose acknowledgement commits the removal.
 #[test]
 fn a_leader_that_commits_its_own_removal_sends_nothing_more() {
     let config = Config::new(ServerId(1), Voters::new([1, 2, 3].map(ServerId))).unwrap();

@@ -254,7 +254,7 @@ fn append_at_n4(cluster: &mut ManualCluster, indexes: RangeInclusive<u64>, commi
     cluster.event(4, receive(1, Message { term, body }));
 }
 
-/// A follower used to count as caught up for a while whenever it had applied an old commitIndex of its leader.
+/// To have applied an old commitIndex of the leader is not to have caught up.
 #[test]
 fn a_follower_that_catches_up_slowly_stays_behind() {
     let mut cluster = start_cluster();

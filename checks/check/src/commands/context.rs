@@ -55,7 +55,7 @@ impl Context {
         self.run_showing(plan, true)
     }
 
-    /// Does the same, but prints no rows for the main properties.
+    /// Carries out a plan, but prints no rows for the main properties.
     pub fn run_without_rows<'p>(&self, plan: &'p Plan) -> Result<Results<'p>, Failure> {
         self.run_showing(plan, false)
     }

@@ -29,7 +29,7 @@ pub struct Plan {
     pub request: Request,
     /// The rule that is disabled in all jobs: that of `--without`, or of the trace of `--from`.
     pub without: Option<&'static Counterexample>,
-    /// What the jobs may find broken, with the record of what they have.
+    /// The names that `--allow` has given. The jobs also record in it what they find broken.
     pub allowed: Allowed,
     /// The jobs, in the order in which they start.
     pub jobs: Vec<Job>,

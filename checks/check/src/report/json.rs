@@ -45,7 +45,7 @@ pub(crate) fn of_run(run: &Results, trace: Option<&Path>) -> Value {
     })
 }
 
-/// Returns the result of a world as JSON. Field names never change once published.
+/// Returns the result of a world as JSON.
 /// The engine's [`Report`](raftlab_engine::Report) explains the counts.
 fn of_world(run: &Results, world: &WorldResult, trace: Option<&Path>) -> Value {
     let mut json = match &world.result {

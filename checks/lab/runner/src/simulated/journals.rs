@@ -24,9 +24,9 @@ const FLUSHES_EVERY: u64 = 256;
 pub enum Inputs {
     /// The inputs are not kept.
     Dropped,
-    /// They stay in memory, which is fast for short runs.
+    /// The inputs stay in memory, which is fast for short runs.
     Memory(Recorder),
-    /// They are written to files, so that a run can be long.
+    /// The inputs are written to files, so that a run can be long.
     Files(Arc<Mutex<Files>>),
 }
 

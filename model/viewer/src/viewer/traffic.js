@@ -165,7 +165,9 @@ export class Traffic {
   /** Returns whether a message is one of a leader's first, at the moment of its deciding vote. */
   #wouldHideVote(message, moment) {
     const hasJustWon = this.#timeline.event(moment)?.mark === "election";
-    return hasJustWon && message.sent === moment && !this.#introduced.isNew("no-op");
+    const isSubject =
+      this.#introduced.isNew("no-op") || this.#introduced.focus.includes("progress");
+    return hasJustWon && message.sent === moment && !isSubject;
   }
 
   /** Returns the spot of each waiting message, by its id. It stays where it has first appeared. */

@@ -443,13 +443,16 @@ fn each_export_has_what_the_screen_shows() {
 
 #[test]
 fn a_link_to_a_solved_task_does_not_change_the_progress() {
-    in_window(LAPTOP, &Lab::serve(), |_, page| {
+    in_window(LAPTOP, &Lab::serve(), |lab, page| {
         let lesson = raftlab_course::lesson::Lesson::open("write").expect("a lesson");
         page.link(&json!({ "lesson": "write", "slide": lesson.slides.len() }));
         page.click("Write");
         page.see("Solved.");
         let link = page.evaluate("location.href");
 
+        // The page of the task would save its progress again.
+        page.visit("about:blank");
+        page.visit(&lab.url);
         page.start_with_seed(1);
         page.visit("about:blank");
         page.visit(link.as_str().expect("an address"));

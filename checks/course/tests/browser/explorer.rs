@@ -137,7 +137,7 @@ fn the_explorer_answers_each_of_its_examples() {
         ];
         for (example, part) in examples {
             page.click(example);
-            page.until(&format!("document.querySelector('#question').value.includes('{part}') && document.querySelector('output').textContent.startsWith('Yes.')"));
+            page.until(&format!("document.querySelector('#question')?.value.includes('{part}') && document.querySelector('output').textContent.startsWith('Yes.')"));
             check_fit(page);
         }
     });

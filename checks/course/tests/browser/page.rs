@@ -433,7 +433,7 @@ impl Page {
 
     /// Returns the visible text of the page.
     pub fn text(&self) -> String {
-        let text = self.evaluate("document.body.innerText");
+        let text = self.evaluate("document.body?.innerText");
         text.as_str()
             .unwrap_or_default()
             .split_whitespace()

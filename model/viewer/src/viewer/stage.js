@@ -415,7 +415,7 @@ function setRing(ring, timer, time) {
 function sizeNeeded(serverCount, hasCards) {
   if (serverCount <= 3 && !hasCards) return { width: 335, height: 280 };
   return serverCount <= 5
-    ? { width: hasCards ? 400 : 375, height: 330 }
+    ? { width: hasCards ? 400 : 355, height: 330 }
     : { width: 460, height: 400 };
 }
 

@@ -4,12 +4,11 @@
 //! take reads or writes needs no edit here.
 
 use std::cmp::Ordering;
-use std::rc::Rc;
 
 use raftlab_actors::{Event, Kind};
 use raftlab_common::random::Rng;
 
-use crate::cluster::{Cluster, EventId, Map, Position};
+use crate::cluster::{Cluster, EventId, Few, Map, Position};
 
 /// Number of events of one kind that are tried, before another kind is chosen.
 const TRIES_MAX: usize = 12;
@@ -68,7 +67,7 @@ impl Causes {
         position: &mut Position,
         cluster: &mut Cluster,
         rng: &mut Rng,
-    ) -> Option<(EventId, Rc<[EventId]>)> {
+    ) -> Option<(EventId, Few<EventId>)> {
         cluster.charge(3);
         let mut offered = old_messages(position, rng);
         offered.retain(|id| servers.contains(&cluster.event(*id).at));
@@ -83,8 +82,8 @@ impl Causes {
         loop {
             let kind = Kind::ALL[rng.weighted_index(weights.into_iter())?];
             weights[kind as usize] = 0;
-            let mut candidates = offered.clone();
-            candidates.retain(|id| cluster.event(*id).kind == kind);
+            let is_of_kind = |id: &EventId| cluster.event(*id).kind == kind;
+            let mut candidates: Few<_> = offered.iter().copied().filter(is_of_kind).collect();
 
             let mut tries = 0;
             while tries < TRIES_MAX && !candidates.is_empty() {

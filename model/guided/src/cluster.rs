@@ -15,6 +15,7 @@ use raftlab_actors::{
 use raftlab_common::Failure;
 use raftlab_engine::System;
 use raftlab_traces::execution::Violation;
+use smallvec::SmallVec;
 use stateright::Model;
 use stateright::actor::Envelope;
 
@@ -31,6 +32,9 @@ const REACTION_WORK: Work = 20;
 
 /// A hash map that is fast for small keys.
 pub(crate) type Map<K, V> = std::collections::HashMap<K, V, FixedState>;
+
+/// A list that needs no allocation for one item for each server.
+pub(crate) type Few<T> = SmallVec<[T; 5]>;
 
 /// The number of a server's state, within one cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -65,8 +69,9 @@ pub(crate) struct Local {
 #[derive(Clone)]
 struct Reaction {
     after: LocalId,
-    sent: Rc<[EventId]>,
-    mistakes: Mistakes,
+    sent: Few<EventId>,
+    /// Broken invariants. They are rare, and would make the cache much larger.
+    mistakes: Option<Box<Mistakes>>,
     /// Index of the last acknowledged command, if the step has raised it.
     acknowledged: Option<u32>,
 }
@@ -83,7 +88,7 @@ pub(crate) struct InFlight {
 /// A state of the whole cluster, and the way there.
 #[derive(Clone)]
 pub(crate) struct Position {
-    pub servers: Vec<LocalId>,
+    pub servers: Few<LocalId>,
     /// Messages in the order in which they were sent.
     pub network: Vec<InFlight>,
     /// The model's counters of how much of each bound has been used.
@@ -228,12 +233,12 @@ impl Cluster {
         &self.events[id.0 as usize]
     }
 
-    pub fn servers(&self, ids: &[LocalId]) -> Vec<&Server> {
+    pub fn servers(&self, ids: &[LocalId]) -> Few<&Server> {
         servers(ids, &self.locals)
     }
 
     /// Returns the servers at the start of a `path` that was taken, and after each of its steps. This costs no work.
-    pub fn servers_along(&self, path: &[EventId]) -> Vec<Vec<LocalId>> {
+    pub fn servers_along(&self, path: &[EventId]) -> Vec<Few<LocalId>> {
         let mut along: Vec<_> = self
             .start
             .iter()
@@ -335,11 +340,11 @@ impl Cluster {
     /// Takes a step: the delivery of a message, or one of the [`causes`](Cluster::causes). Returns the messages that the
     /// server sends, or `None` if the step is not possible. A step without any effect becomes part of the path only
     /// if it meets a stage of the question.
-    pub fn take(&mut self, position: &mut Position, id: EventId) -> Option<Rc<[EventId]>> {
+    pub fn take(&mut self, position: &mut Position, id: EventId) -> Option<Few<EventId>> {
         self.step(position, id, Idle::TakenIfNoticed)
     }
 
-    fn step(&mut self, position: &mut Position, id: EventId, idle: Idle) -> Option<Rc<[EventId]>> {
+    fn step(&mut self, position: &mut Position, id: EventId, idle: Idle) -> Option<Few<EventId>> {
         self.work += 1;
         let Addressed {
             at, kind, cause, ..
@@ -385,7 +390,9 @@ impl Cluster {
         position.servers[at] = reaction.after;
         position.path.push(id);
         position.kinds |= 1 << kind as u32;
-        position.note(reaction.mistakes);
+        if let Some(mistakes) = reaction.mistakes {
+            position.note(*mistakes);
+        }
         self.steps += 1;
         self.note_features(position, before, id, arrived);
 
@@ -472,7 +479,7 @@ impl Cluster {
         };
 
         // A faulty core may send a message to a server that does not exist.
-        let mut sent = Vec::new();
+        let mut sent = Few::new();
         for (to, message) in output.sent {
             let to = usize::from(actor_id(to));
             if to < self.bounds().servers {
@@ -482,8 +489,8 @@ impl Cluster {
 
         let reaction = Reaction {
             after,
-            sent: sent.into(),
-            mistakes,
+            sent,
+            mistakes: (!mistakes.is_empty()).then(|| mistakes.into()),
             acknowledged,
         };
         self.work += REACTION_WORK;
@@ -603,7 +610,7 @@ impl LocalId {
 impl Position {
     /// Records the `mistakes` of the last step, if there are any.
     pub fn note(&mut self, mistakes: Mistakes) {
-        if mistakes != Mistakes::default() {
+        if !mistakes.is_empty() {
             self.clue.mistakes |= mistakes;
             self.last_mistake = Some(self.path.len());
         }

@@ -13,7 +13,7 @@ use raftlab_actors::{
 use raftlab_proof::OBLIGATIONS;
 
 use crate::Work;
-use crate::cluster::{Local, LocalId, Map, Position};
+use crate::cluster::{Few, Local, LocalId, Map, Position};
 use crate::probe::STAYING_WORK;
 use crate::question::{Moved, Questioner};
 
@@ -74,8 +74,9 @@ pub(crate) struct Judge {
     of_pair: Vec<Watched>,
     of_all: Vec<Watched>,
     pub question: Option<Questioner>,
-    /// Findings by the hash of the servers' states. That is one server, a pair, or all of them.
-    findings: Map<u64, Finding>,
+    /// Findings by the hash of the servers' states. That is one server, a pair, or all of them. Nearly all are empty, and
+    /// take no room.
+    findings: Map<u64, Option<Box<Finding>>>,
     /// Features whose use counts as a clue.
     pub wanted: FeatureSet,
     /// Situations that count as a clue if they are passed in this order.
@@ -236,10 +237,12 @@ impl Judge {
             let finding = self.findings.entry(hash((scope, ids))).or_insert_with(|| {
                 let of_each_server: Work = properties.iter().map(Watched::work).sum();
                 self.work += of_each_server * ids.len() as Work;
-                Finding::of(properties, &servers(ids, locals), &self.allowed)
+                Finding::of(properties, &servers(ids, locals), &self.allowed).map(Box::new)
             });
-            all.violated = all.violated.or(finding.violated);
-            all.mistakes |= finding.mistakes;
+            if let Some(finding) = finding {
+                all.violated = all.violated.or(finding.violated);
+                all.mistakes |= finding.mistakes;
+            }
         };
 
         let moved = ids[at];
@@ -309,7 +312,8 @@ impl Watched {
 }
 
 impl Finding {
-    fn of(properties: &[Watched], servers: &[&Server], allowed: &Allowed) -> Finding {
+    /// Returns what is wrong with these `servers`, if anything is.
+    fn of(properties: &[Watched], servers: &[&Server], allowed: &Allowed) -> Option<Finding> {
         let mut finding = Finding::default();
         for Watched { property, is_goal } in properties {
             if property.holds(servers).is_ok() {
@@ -322,7 +326,7 @@ impl Finding {
                 finding.violated = finding.violated.or(Some(property));
             }
         }
-        finding
+        (finding.violated.is_some() || !finding.mistakes.is_empty()).then_some(finding)
     }
 }
 
@@ -340,6 +344,10 @@ impl Mistakes {
                 .iter()
                 .position(|known| Some(known.name) == obligation)),
         }
+    }
+
+    pub fn is_empty(self) -> bool {
+        self == Mistakes::default()
     }
 
     fn has(self, invariant: &Property) -> bool {
@@ -391,7 +399,7 @@ impl Clue {
     }
 }
 
-pub(crate) fn servers<'a>(ids: &[LocalId], locals: &'a [Local]) -> Vec<&'a Server> {
+pub(crate) fn servers<'a>(ids: &[LocalId], locals: &'a [Local]) -> Few<&'a Server> {
     ids.iter().map(|id| &*locals[id.index()].server).collect()
 }
 

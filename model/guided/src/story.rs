@@ -6,7 +6,7 @@
 use raftlab_actors::{Event, Kind, actor_id};
 use raftlab_traces::execution::Execution;
 
-use crate::cluster::{Addressed, Cluster, EventId, Position};
+use crate::cluster::{Addressed, Cluster, EventId, Few, Position};
 
 /// The events of an execution, each with the position of its server. Unlike a path, it belongs to no cluster.
 #[derive(Clone, Debug, Default)]
@@ -102,13 +102,14 @@ pub(crate) fn replay(
 /// Takes the `wanted` step. If that is not possible, takes the latest similar one, or none.
 pub(crate) fn take_similar(cluster: &mut Cluster, position: &mut Position, wanted: EventId) {
     let Addressed { at, kind, .. } = *cluster.event(wanted);
-    let mut candidates: Vec<_> = if kind == Kind::Deliver {
-        let messages = position.network.iter();
-        messages.map(|message| message.delivery).collect()
+    let causes = (kind != Kind::Deliver).then(|| cluster.causes(position, at));
+    let is_candidate = |id: &EventId| is_similar(cluster.event(*id), cluster.event(wanted));
+    let mut candidates: Few<_> = if let Some(causes) = causes {
+        causes.iter().copied().filter(is_candidate).collect()
     } else {
-        cluster.causes(position, at).to_vec()
+        let messages = position.network.iter().map(|message| message.delivery);
+        messages.filter(is_candidate).collect()
     };
-    candidates.retain(|id| is_similar(cluster.event(*id), cluster.event(wanted)));
     candidates.sort_by_key(|id| *id == wanted);
 
     let steps = position.path.len();

@@ -6,6 +6,7 @@
 use raftlab_actors::{Server, catch_panic};
 use raftlab_core::{Input, LogId, Payload, ReadId, Role, Time};
 
+use crate::cluster::Few;
 use crate::judge::hash;
 use crate::shape::Shape;
 
@@ -34,7 +35,7 @@ pub(crate) struct Traits {
 
 /// The traits of all servers.
 pub(crate) struct Overview<'a> {
-    pub servers: Vec<&'a Traits>,
+    pub servers: Few<&'a Traits>,
     /// The last entry that any server has applied.
     committed: LogId,
 }
@@ -111,7 +112,7 @@ fn would_read_alone(server: &Server) -> bool {
 }
 
 impl<'a> Overview<'a> {
-    pub fn of(servers: Vec<&'a Traits>) -> Overview<'a> {
+    pub fn of(servers: Few<&'a Traits>) -> Overview<'a> {
         let applied = servers.iter().map(|server| server.last_applied);
         let committed = applied.max_by_key(|entry| entry.index);
         Overview {

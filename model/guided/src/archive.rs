@@ -43,7 +43,7 @@ struct Promise {
     clue: Clue,
     /// True if a mistake was made in the last few steps. The effects of most mistakes soon wear off.
     is_mistake_recent: bool,
-    close_calls: [bool; 4],
+    close_calls: [bool; 5],
 }
 
 impl Promise {

@@ -75,7 +75,7 @@ use raftlab_search::{Method, catching_panics, failed};
 /// An amount of work. The unit is about what a step costs that the cache knows.
 pub type Work = u64;
 
-/// The work of about a minute on two cores.
+/// The work of less than a minute on two cores.
 pub const DEFAULT_BUDGET: Work = 400_000_000;
 
 /// Returns how many visits are planned before the result of the one with this `number` is known. No more threads than

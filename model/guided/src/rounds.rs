@@ -12,7 +12,7 @@ use raftlab_common::random::Rng;
 use crate::Work;
 use crate::archive::Archive;
 use crate::causes::Causes;
-use crate::cluster::{Cluster, EventId, Position};
+use crate::cluster::{Cluster, EventId, Few, Position};
 use crate::group::Group;
 
 /// Number of consequences after which a round ends.
@@ -34,7 +34,7 @@ pub(crate) struct Rounds {
     pub rng: Rng,
     causes: Causes,
     /// Positions of all servers.
-    everyone: Vec<usize>,
+    everyone: Few<usize>,
     /// Disk work that is left waiting in half of the rounds. Otherwise no disk would ever fall far behind.
     stall: Option<Stall>,
 }
@@ -76,7 +76,7 @@ impl Rounds {
         }
 
         // Some rounds aim at the damage: they begin at a server that is behind, and its like hear of it first.
-        let mut behind = Vec::new();
+        let mut behind = Few::new();
         if self.rng.one_in(4) {
             behind = self.cluster.overview(position).behind();
         }

@@ -130,7 +130,7 @@ impl<'a> Overview<'a> {
 
     /// Returns the positions of the servers that lack the last committed entry. It takes one of them to lose that entry,
     /// or to answer a read without it.
-    pub fn behind(&self) -> Vec<usize> {
+    pub fn behind(&self) -> Few<usize> {
         let positions = 0..self.servers.len();
         positions
             .filter(|at| self.lacks_committed(self.servers[*at]))
@@ -138,7 +138,7 @@ impl<'a> Overview<'a> {
     }
 
     /// Returns the positions of the servers that have the same log as the one `at` this position.
-    pub fn alike(&self, at: usize) -> Vec<usize> {
+    pub fn alike(&self, at: usize) -> Few<usize> {
         let positions = 0..self.servers.len();
         positions
             .filter(|other| self.servers[*other].log == self.servers[at].log)
@@ -147,7 +147,7 @@ impl<'a> Overview<'a> {
 
     /// Returns which guarantees are only a few steps from a violation, if some rule that protects them is missing.
     /// Correct Raft reaches these states, too.
-    pub fn close_calls(&self) -> [bool; 4] {
+    pub fn close_calls(&self) -> [bool; 5] {
         let any = |holds: &dyn Fn(&Traits) -> bool| self.servers.iter().any(|server| holds(server));
         [
             // Election Safety: a candidate campaigns in a term that has had a leader.
@@ -157,6 +157,8 @@ impl<'a> Overview<'a> {
                 self.lacks_committed(server)
                     && server.terms_in_log().last() > Some(self.committed.term.0)
             }),
+            // Or most servers lack it, so that they might elect one of their own.
+            2 * self.behind().len() > self.servers.len(),
             // Linearizability of reads: a leader lacks a committed entry, or a server that reads alone has missed a leader.
             any(&|server| server.is_leader && self.lacks_committed(server)),
             any(&|server| server.reads_alone && any(&|other| other.led_term > server.term)),

@@ -24,7 +24,7 @@ jobs:
       # Debian's Node.js is too old for the tools that check the page.
       - uses: actions/setup-node@v4
         with:
-          node-version: 22
+          node-version: 26
       - run: .ci/run
   more:
     runs-on: ubuntu-latest

@@ -107,7 +107,9 @@ export class ServerEngine extends Abandonable {
       response = await fetch(`api/${path}`, { ...options, headers, signal: this.signal });
     } catch (error) {
       if (isAbandoned(error)) throw error;
-      throw new Error("The server does not answer. Start it again with `raftlab serve`.");
+      throw new Error("The server does not answer. Start it again with `raftlab serve`.", {
+        cause: error,
+      });
     }
     if (response.status === CONTENT_TOO_LARGE) {
       throw new Error(

@@ -30,7 +30,7 @@ export function isBookkeeping({ kind }) {
 /**
  * Returns the lines of an entry's label, and its style, which is also a CSS class.
  * @param {LogEntry} entry
- * @returns {{ lines: string[], style: keyof FONT_SIZES }}
+ * @returns {{ lines: string[], style: keyof typeof FONT_SIZES }}
  */
 export function entryLabel({ kind, value, change }) {
   if (change) return { lines: [change.text, change.detail], style: "change" };

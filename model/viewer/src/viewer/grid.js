@@ -385,7 +385,7 @@ export class Grid {
     return contains(committed, entry) && committed.some((other) => !contains([other], entry));
   }
 
-  /** @returns {keyof ENTRY_STATES} */
+  /** @returns {keyof typeof ENTRY_STATES} */
   #entryState(entry, state) {
     if (!entry.durable && this.#introduced.has("disk")) return "unsynced";
     if (entry.index <= state.commit && this.#introduced.has("commit")) return "committed";

@@ -7,22 +7,15 @@ target=${CARGO_TARGET_DIR:-$root/target}
 page=${1:-$target/raftlab.html}
 wasm=wasm32-unknown-unknown
 
-# Uses the machine's compiler if it has the target or can get it, and otherwise one from conda-forge.
-compiler=rustc
-if [ ! -d "$(rustc --print target-libdir --target $wasm)" ]; then
-    conda=$target/wasm-toolchain
-    [ -x "$conda/bin/rustc" ] || rustup target add $wasm 2>/dev/null ||
-        micromamba create -q -y -p "$conda" -c conda-forge rust=1.96.0 rust-std-$wasm=1.96.0 ||
-        { echo "error: Rust's target $wasm is missing: install it with rustup, or install micromamba" >&2; exit 1; }
-    [ ! -x "$conda/bin/rustc" ] || compiler=$conda/bin/rustc
-fi
+[ -d "$(rustc --print target-libdir --target $wasm)" ] || rustup target add $wasm ||
+    { echo "error: Rust's target $wasm is missing: install it, and run this again" >&2; exit 1; }
 
 # A search that outgrows 1 GiB ends with a sentence, before the browser closes the tab.
 flags=('--cfg=getrandom_backend="custom"' -Clink-arg=--max-memory=$((1 << 30)))
 # Messages of panics name source files. They must not name this machine's directories.
 cargo fetch --locked --manifest-path "$root/Cargo.toml"
 for crates in "${CARGO_HOME:-$HOME/.cargo}"/registry/src/*; do flags+=("--remap-path-prefix=$crates=crates"); done
-RUSTC=$compiler CARGO_ENCODED_RUSTFLAGS=$(IFS=$'\x1f' && echo "${flags[*]}") \
+CARGO_ENCODED_RUSTFLAGS=$(IFS=$'\x1f' && echo "${flags[*]}") \
     cargo rustc --manifest-path "$root/checks/course/Cargo.toml" --target $wasm --profile web --crate-type cdylib
 
 # The page's bytes depend on the compiler, so the release workflow detects a stale page by a checksum of its source files.

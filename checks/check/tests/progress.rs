@@ -12,8 +12,7 @@ fn trace_of(name: &str, options: &str) -> (i32, String) {
     let path = report["random"]["violation"]["trace"].as_str();
     (
         exit,
-        path.map(|path| fs::read_to_string(path).unwrap())
-            .unwrap_or_default(),
+        path.map_or_default(|path| fs::read_to_string(path).unwrap()),
     )
 }
 

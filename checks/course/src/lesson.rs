@@ -370,7 +370,7 @@ impl Lesson {
     /// Returns for each goal when a run reaches it, from the time `from_us` on. A run reaches nothing unless its servers
     /// follow the same rules as those of the task.
     pub fn reached_from(&self, observed: &Observed, from_us: u64) -> Vec<Option<Reached>> {
-        let (_, task_flags) = self.task().map(|task| task.founding()).unwrap_or_default();
+        let (_, task_flags) = self.task().map_or_default(|task| task.founding());
         let mut weakenings = observed
             .settings
             .iter()

@@ -132,7 +132,10 @@ fn a_kill_explains_no_other_journal_and_nothing_explains_a_missing_one() {
 fn a_trimmed_run_keeps_its_monitoring_and_cannot_be_judged_again() {
     let (dir, report) = saved();
     directory::trim(dir.path(), &report.record).unwrap();
-    assert!(directory::load(dir.path()).unwrap().monitoring == report.record.monitoring);
+    assert_eq!(
+        directory::load(dir.path()).unwrap().monitoring,
+        report.record.monitoring
+    );
     assert_eq!(directory::judge(dir.path()).unwrap_err().exit, exit::DATA);
 }
 

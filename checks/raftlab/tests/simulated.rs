@@ -140,7 +140,7 @@ fn two_runs_with_the_same_seed_write_identical_files() {
         std::fs::remove_dir_all(&dir).unwrap();
         files
     };
-    assert!(run("first") == run("second"));
+    assert_eq!(run("first"), run("second"));
 }
 
 /// Returns the number after `word`.

@@ -93,7 +93,7 @@ fn a_run_that_this_core_cannot_replay_keeps_its_report_and_accuses_no_server() {
         text.contains("cannot replay") && !text.contains("DIVERGED"),
         "{text}"
     );
-    assert!(reports() == before);
+    assert_eq!(reports(), before);
 }
 
 #[test]

@@ -9,7 +9,7 @@ use std::path::Path;
 use std::sync::LazyLock;
 use std::time::{Duration, Instant};
 
-use comfy_table::{ContentArrangement, Table, presets};
+use comfy_table::{ContentArrangement, Table, TableStyle, presets};
 use parking_lot::Mutex;
 use raftlab_common::untrusted::printable;
 use raftlab_common::{Verdict, os};
@@ -286,10 +286,10 @@ pub fn columns(rows: impl IntoIterator<Item = Vec<String>>) -> String {
 }
 
 /// Returns an empty table that will fit into [`text_width`].
-pub fn table(preset: &str) -> Table {
+pub fn table(style: TableStyle) -> Table {
     let mut table = Table::new();
     table
-        .load_preset(preset)
+        .load_style(style)
         .set_content_arrangement(ContentArrangement::Dynamic);
     table.set_width(u16::try_from(text_width()).unwrap_or(u16::MAX));
     table

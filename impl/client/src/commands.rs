@@ -179,7 +179,7 @@ impl Context<'_> {
         let text = if self.flags.write_out == WriteOut::Table {
             let mut table = Table::new();
             table
-                .load_preset(presets::UTF8_BORDERS_ONLY)
+                .load_style(presets::UTF8_BORDERS_ONLY)
                 .set_header(columns.split(", "))
                 .add_rows(rows)
                 .to_string()

@@ -24,7 +24,7 @@ pub use self::failure::{Failure, exit};
 pub use self::verdict::Verdict;
 
 /// Longest duration allowed in a flag, a scenario or a fault. It is longer than any run, and cannot overflow a clock.
-pub const DURATION_MAX: Duration = Duration::from_secs(24 * 3600);
+pub const DURATION_MAX: Duration = Duration::from_hours(24);
 
 /// Parses a duration such as `100ms`, `1.5s`, `250us`, `2m` or `1h`.
 ///

@@ -240,7 +240,7 @@ impl Host {
     fn send(&self, to: ServerId, message: &Message) -> Result<()> {
         _ = self
             .socket
-            .send_to(&postcard::to_stdvec(message)?, address(to)?);
+            .send_to(&postcard::to_vec(message)?, address(to)?);
         Ok(())
     }
 }
@@ -267,7 +267,7 @@ fn load<T: DeserializeOwned + Default>(path: &Path) -> Result<T> {
 /// Replaces a file durably. After a crash, it has the old value or the new one.
 fn save(path: &Path, value: &impl Serialize) -> Result<()> {
     let mut file = File::create(path.with_extension("tmp"))?;
-    file.write_all(&postcard::to_stdvec(value)?)?;
+    file.write_all(&postcard::to_vec(value)?)?;
     file.sync_all()?;
     fs::rename(path.with_extension("tmp"), path)?;
 

@@ -173,7 +173,7 @@ fn exchange(sizes: &[usize], fates: &[Option<u64>]) -> (Vec<Message>, Vec<Messag
 #[test]
 fn large_messages_arrive_in_order_although_datagrams_are_lost_and_overtaken() {
     let (sent, delivered) = exchange(&[3000; 4], &[Some(500), None]);
-    assert!(delivered == sent);
+    assert_eq!(delivered, sent);
 }
 
 #[test]
@@ -185,7 +185,7 @@ fn on_a_quiet_link_raft_sees_loss_and_reordering() {
 #[test]
 fn a_long_gap_is_left_to_raft() {
     let (sent, delivered) = exchange(&[30_000; 2], &[None]);
-    assert!(delivered == sent[1..]);
+    assert_eq!(delivered, sent[1..]);
 }
 
 #[test]

@@ -41,7 +41,7 @@ fn unsealed(cluster: u128, to: ServerId, message: &Message) -> Vec<u8> {
             .flat_map(|word| word.to_le_bytes()),
     );
     bytes.extend([0; 12]);
-    bytes.extend(postcard::to_stdvec(message).unwrap());
+    bytes.extend(postcard::to_vec(message).unwrap());
     bytes.extend(crc32c::crc32c(&bytes).to_le_bytes());
     bytes
 }

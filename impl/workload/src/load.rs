@@ -12,7 +12,7 @@ use std::time::Duration;
 use raftlab_common::format::float;
 use raftlab_common::micros;
 use rand_chacha::ChaCha8Rng;
-use rand_chacha::rand_core::{RngCore, SeedableRng};
+use rand_chacha::rand_core::{Rng, SeedableRng};
 
 pub use self::report::{Latencies, Report};
 use crate::operation::{Action, Operation, Outcome};

@@ -9,7 +9,7 @@
 //! [`Retry`] reads no clock and sends nothing. The client library and the simulated clients both follow it.
 
 use raftlab_core::{Span, Time};
-use rand_chacha::rand_core::RngCore;
+use rand_chacha::rand_core::Rng;
 
 /// Maximum length of the first backoff of a request.
 const BACKOFF_MIN: Span = Span(10_000);
@@ -107,7 +107,7 @@ impl Retry {
         attempt: FailedAttempt,
         servers: usize,
         now: Time,
-        rng: &mut impl RngCore,
+        rng: &mut impl Rng,
     ) -> RetryDecision {
         self.is_unknown |= attempt.may_be_done;
         self.failures += 1;

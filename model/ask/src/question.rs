@@ -274,7 +274,7 @@ impl Question {
         Answer::NotFound(NotFound {
             searched,
             stages_met,
-            never_true: next.map(Expression::never_true).unwrap_or_default(),
+            never_true: next.map_or_default(Expression::never_true),
             missing: stages.iter().flat_map(Expression::missing).collect(),
             has_skipped_all: next.is_some_and(Expression::was_always_unknown),
             has_panicked,

@@ -34,7 +34,7 @@ const REACTION_WORK: Work = 20;
 pub(crate) type Map<K, V> = std::collections::HashMap<K, V, FixedState>;
 
 /// A list that needs no allocation for one item for each server.
-pub(crate) type Few<T> = SmallVec<[T; 5]>;
+pub(crate) type Few<T> = SmallVec<T, 5>;
 
 /// The number of a server's state, within one cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -299,7 +299,7 @@ impl Guided {
             if let Some(found) = visited.stuck.take() {
                 let claim = found.violation.property;
                 planner.note_stuck(claim);
-                stuck = stuck.or(Some(found).filter(|_| !self.allowed.has(claim.name)));
+                stuck = stuck.or((!self.allowed.has(claim.name)).then_some(found));
             }
             let found = visited.found.take();
             let found = found.or_else(|| stuck.take_if(|_| self.ends_when_stuck()));
@@ -349,10 +349,7 @@ impl Guided {
     }
 
     fn prefix(&self) -> Story {
-        self.prefix
-            .as_ref()
-            .map(Story::of_execution)
-            .unwrap_or_default()
+        self.prefix.as_ref().map_or_default(Story::of_execution)
     }
 
     /// Returns the setup for random steps in one world. It has no reductions: they only help a search that stores all states.

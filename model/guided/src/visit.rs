@@ -146,9 +146,7 @@ impl Visit {
         // A world in which the prefix is not possible must cost something, too.
         visited.work += rounds.cluster.work().max(VISIT_WORK_MIN / 6);
         let question = rounds.cluster.judge.question;
-        visited.evaluations = question
-            .map(|question| question.evaluations)
-            .unwrap_or_default();
+        visited.evaluations = question.map_or_default(|question| question.evaluations);
         Ok(visited)
     }
 

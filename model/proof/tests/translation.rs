@@ -15,7 +15,7 @@ use raftlab_prover::language::smt::{Encoding, Query};
 use raftlab_prover::language::{Body, Specification, Statement, Type, rust};
 use raftlab_prover::proof::obligations_page;
 use rand_chacha::ChaCha8Rng;
-use rand_chacha::rand_core::{RngCore, SeedableRng};
+use rand_chacha::rand_core::{Rng, SeedableRng};
 
 const STEPS: usize = 10_000;
 /// Each obligation must be kept in at least this many steps, and broken in as many.

@@ -17,7 +17,7 @@ use tracing::warn;
 use crate::{Method, SearchResult, Watch, confirm, failed};
 
 /// Time between two checkpoints, unless the method has its own.
-const CHECKPOINT_EVERY: Duration = Duration::from_secs(5 * 60);
+const CHECKPOINT_EVERY: Duration = Duration::from_mins(5);
 
 /// Maximum number of servers for symmetry reduction. Six servers have 720 permutations, and each costs one addition per
 /// step. With seven servers, the reduction costs more than it gains.

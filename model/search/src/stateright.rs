@@ -215,8 +215,7 @@ fn violation(
     let (_, property) = violated.min_by_key(|(depth, _)| *depth)?;
     let actions = checker
         .discovery(property.name)
-        .map(stateright::Path::into_actions)
-        .unwrap_or_default();
+        .map_or_default(stateright::Path::into_actions);
     let shortest = method.engine == Engine::StaterightBfs && method.threads <= 1;
     Some(confirm(checker.model(), property, actions, shortest))
 }

@@ -186,7 +186,7 @@ impl ServerCheck {
 /// Returns whether a value is the same after it was written and read again, in the binary format of the servers and in
 /// JSON. The two take different paths through serde.
 fn survives_saving<T: Serialize + DeserializeOwned + PartialEq>(value: &T) -> bool {
-    let through_postcard = || postcard::from_bytes(&postcard::to_stdvec(value).ok()?).ok();
+    let through_postcard = || postcard::from_bytes(&postcard::to_vec(value).ok()?).ok();
     let through_json = || serde_json::from_slice(&serde_json::to_vec(value).ok()?).ok();
 
     let copies: [Option<T>; 2] = [through_postcard(), through_json()];

@@ -405,7 +405,7 @@ fn a_dead_message_that_does_no_harm_is_kept_and_no_violation() {
         result.setup.kept.kinds().collect::<Vec<_>>(),
         [("AppendReply", Lifetime::Term)]
     );
-    assert!(servers == all_servers);
+    assert_eq!(servers, all_servers);
 }
 
 /// Otherwise the verdicts would still be right, but the searches much longer.

@@ -203,7 +203,7 @@ impl Execution {
             return Vec::new();
         };
         let failure = schedule.run(&self.last().servers()).err();
-        failure.map(|(_, timeline)| timeline).unwrap_or_default()
+        failure.map_or_default(|(_, timeline)| timeline)
     }
 
     /// Returns the state after the last step.

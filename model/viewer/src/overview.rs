@@ -79,7 +79,7 @@ fn paragraphs(texts: &[String]) -> String {
 }
 
 fn section(part: &Part) -> String {
-    let badge = part.verdict.map(badge).unwrap_or_default();
+    let badge = part.verdict.map_or_default(badge);
     let title = marked(&part.title);
     let body = [
         paragraphs(&part.text),

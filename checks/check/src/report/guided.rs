@@ -64,8 +64,7 @@ pub(crate) fn text(
 ) -> String {
     let without = plan
         .without
-        .map(|rule| labeled("without", rule.name))
-        .unwrap_or_default();
+        .map_or_default(|rule| labeled("without", rule.name));
     let Some((Found { bounds, violation }, trace)) = result.found.as_ref().zip(trace) else {
         let warning = unexercised_warning(&result.covered, &plan.request.properties());
         return without + &coverage(&result.covered, result.seed()) + &warning;

@@ -376,8 +376,7 @@ impl Monitor for Simulated {
         self.inner()
             .simulation
             .server(server)
-            .map(SimulatedServer::pending_work)
-            .unwrap_or_default()
+            .map_or_default(SimulatedServer::pending_work)
     }
 
     fn has_repaired(&self, server: ServerId, repair: LogRepair) -> Pending<'_, bool> {

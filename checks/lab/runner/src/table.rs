@@ -71,7 +71,7 @@ impl Table {
         }
 
         let mut table = comfy_table::Table::new();
-        table.load_preset(presets::NOTHING).add_rows(rows);
+        table.load_style(presets::NOTHING).add_rows(rows);
         for (shown, column) in table.column_iter_mut().zip(&self.columns) {
             shown
                 .set_padding((0, 2))

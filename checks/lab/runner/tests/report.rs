@@ -38,7 +38,7 @@ fn a_record_and_its_report_survive_json() {
 #[test]
 fn a_seed_determines_the_record() {
     let [first, second] = [(); 2].map(|()| run(built_in("truncated")).record);
-    assert!(first == second);
+    assert_eq!(first, second);
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! Templates of scenarios, in which a seed chooses the details.
 
 use rand_chacha::ChaCha8Rng;
-use rand_chacha::rand_core::{RngCore, SeedableRng};
+use rand_chacha::rand_core::{Rng, SeedableRng};
 
 /// Fills in a template: a range such as `{1..9}` becomes a random number, and a list such as `{a|b}` becomes one of its
 /// alternatives. All lists use the same random position, so `{a|b} {c|d}` becomes either `a c` or `b d`.

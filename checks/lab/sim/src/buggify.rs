@@ -8,7 +8,7 @@
 
 use raftlab_core::{Span, Time};
 use rand_chacha::ChaCha8Rng;
-use rand_chacha::rand_core::RngCore;
+use rand_chacha::rand_core::Rng;
 
 /// Source of rare events. Without them it draws no random numbers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

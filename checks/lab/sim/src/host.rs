@@ -238,7 +238,7 @@ impl Host {
 
     /// Returns the writes in progress.
     pub fn writing(&self) -> &[Write] {
-        self.writing.as_ref().map(Batch::writes).unwrap_or_default()
+        self.writing.as_ref().map_or_default(Batch::writes)
     }
 
     /// Finishes the writes in progress, if there are any.

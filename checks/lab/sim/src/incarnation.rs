@@ -27,7 +27,7 @@ use raftlab_replica::telemetry::event::EventKind;
 use raftlab_replica::telemetry::status::Status;
 use raftlab_replica::telemetry::syncs::SyncDurations;
 use rand_chacha::ChaCha8Rng;
-use rand_chacha::rand_core::RngCore;
+use rand_chacha::rand_core::Rng;
 
 pub use self::peers::Arrived;
 use crate::buggify::{

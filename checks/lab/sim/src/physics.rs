@@ -2,7 +2,7 @@
 
 use raftlab_core::{Span, Time};
 use rand_chacha::ChaCha8Rng;
-use rand_chacha::rand_core::RngCore;
+use rand_chacha::rand_core::Rng;
 
 use crate::buggify::Buggify;
 

@@ -24,7 +24,7 @@ use raftlab_replica::telemetry::status::Status;
 use raftlab_replica::telemetry::syncs::SyncDurations;
 use raftlab_replica::telemetry::traffic::Traffic;
 use rand_chacha::ChaCha8Rng;
-use rand_chacha::rand_core::RngCore;
+use rand_chacha::rand_core::Rng;
 
 use crate::buggify::coin_flip;
 use crate::host::{EndError, Host, HostSettings, StartError};

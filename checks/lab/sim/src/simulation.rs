@@ -20,7 +20,7 @@ use raftlab_replica::storage::wal::snapshot_name;
 use raftlab_replica::telemetry::event::{Event, EventKind};
 use raftlab_replica::telemetry::status::Status;
 use rand_chacha::ChaCha8Rng;
-use rand_chacha::rand_core::{RngCore, SeedableRng};
+use rand_chacha::rand_core::{Rng, SeedableRng};
 
 use self::datagrams::InFlight;
 use self::network::Wire;

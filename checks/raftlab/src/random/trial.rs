@@ -220,7 +220,7 @@ fn first_problem(
         .evidence
         .as_ref()
         .map(|evidence| brief(&evidence.why));
-    let replay = replayed.map(Replay::of).unwrap_or_default();
+    let replay = replayed.map_or_default(Replay::of);
     let report = Report::of(record, Some(replay), Some(history));
 
     let mut checks = report.verdict.checks.into_iter();

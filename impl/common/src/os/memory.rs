@@ -17,7 +17,7 @@ pub struct Usage {
 pub fn usage() -> Option<Usage> {
     let pid = sysinfo::get_current_pid().ok()?;
     let wanted = ProcessRefreshKind::nothing().with_memory().with_cpu();
-    let mut system = System::new();
+    let mut system = System::new().ok()?;
     system.refresh_processes_specifics(
         ProcessesToUpdate::Some(&[pid]),
         false,
@@ -39,7 +39,7 @@ pub fn current() -> u64 {
 /// Returns a memory limit for searches, in bytes: three quarters of the machine's free memory, or of the container's.
 /// `None` if that is unknown. A search stops at its limit, before the system kills the process.
 pub fn sensible_limit() -> Option<u64> {
-    let mut system = System::new();
+    let mut system = System::new().ok()?;
     system.refresh_memory_specifics(MemoryRefreshKind::nothing().with_ram());
 
     // What macOS calls available includes the memory that other programs are using.

@@ -21,7 +21,7 @@ use parking_lot::{Mutex, RwLock};
 use raftlab_common::DURATION_MAX;
 use raftlab_core::ServerId;
 use rand_chacha::ChaCha8Rng;
-use rand_chacha::rand_core::{RngCore, SeedableRng};
+use rand_chacha::rand_core::{Rng, SeedableRng};
 use serde::{Deserialize, Serialize};
 use strum::VariantArray;
 

@@ -41,7 +41,6 @@ use std::net::SocketAddr;
 use std::ops::Range;
 
 use bytes::Bytes;
-use postcard::ser_flavors::Size;
 use raftlab_core::{Limits, Message, ServerId, Span};
 use serde::{Deserialize, Serialize};
 
@@ -299,19 +298,17 @@ impl Codec {
 
 /// Returns the bytes of a message in a stream.
 pub(crate) fn encode_message(message: &Message) -> Bytes {
-    let length = postcard::serialize_with_flavor(message, Size::default()).unwrap_or_default();
+    let length = postcard::serialized_size(message).unwrap_or_default();
     append(Vec::with_capacity(length), message).into()
 }
 
 /// Appends a value in postcard.
-fn append(bytes: Vec<u8>, value: &impl Serialize) -> Vec<u8> {
-    postcard::to_extend(value, bytes).expect("messages can be encoded")
+fn append(mut bytes: Vec<u8>, value: &impl Serialize) -> Vec<u8> {
+    postcard::to_extend(value, &mut bytes).expect("messages can be encoded");
+    bytes
 }
 
 /// Decodes a value that takes up all of `bytes`.
 pub(crate) fn decode_whole<'a, T: Deserialize<'a>>(bytes: &'a [u8]) -> Result<T, Dropped> {
-    match postcard::take_from_bytes(bytes) {
-        Ok((value, [])) => Ok(value),
-        _ => Err(Dropped::Malformed),
-    }
+    postcard::from_bytes_exact(bytes).map_err(|_| Dropped::Malformed)
 }

@@ -601,8 +601,9 @@ pub(crate) fn is_reusable(name: &str) -> bool {
 }
 
 /// Appends the payload of a record to `bytes`.
-fn encode(bytes: Vec<u8>, writes: &[Write], known: &KnownWrites) -> Vec<u8> {
-    postcard::to_extend(&(writes, known), bytes).expect("writes can be encoded")
+fn encode(mut bytes: Vec<u8>, writes: &[Write], known: &KnownWrites) -> Vec<u8> {
+    postcard::to_extend(&(writes, known), &mut bytes).expect("writes can be encoded");
+    bytes
 }
 
 /// Encodes a segment that begins with these records. Returns its header, and its bytes up to the end of the records.

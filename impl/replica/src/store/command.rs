@@ -125,7 +125,7 @@ impl Command {
     ///
     /// Never panics: every command has an encoding.
     pub fn encode(&self) -> raftlab_core::Command {
-        let bytes = postcard::to_extend(self, vec![FORMAT]).expect("a command can be encoded");
+        let bytes = postcard::to_vec(&(FORMAT, self)).expect("a command can be encoded");
         raftlab_core::Command(bytes.into())
     }
 
@@ -155,10 +155,7 @@ impl Command {
     /// Returns an error if the bytes are not exactly one command.
     pub fn decode(command: &raftlab_core::Command) -> Result<Command, Malformed> {
         let bytes = command.0.strip_prefix(&[FORMAT]).ok_or(Malformed)?;
-        match postcard::take_from_bytes(bytes) {
-            Ok((command, [])) => Ok(command),
-            _ => Err(Malformed),
-        }
+        postcard::from_bytes_exact(bytes).map_err(|_| Malformed)
     }
 }
 

@@ -244,7 +244,7 @@ fn append_frame(mut bytes: Vec<u8>, value: &impl Serialize) -> Vec<u8> {
     // Leave room for the length, which is known only afterwards.
     let start = bytes.len() + 4;
     bytes.resize(start, 0);
-    let mut bytes = postcard::to_extend(value, bytes).expect("a store can be encoded");
+    postcard::to_extend(value, &mut bytes).expect("a store can be encoded");
     let length = u32::try_from(bytes.len() - start).expect("a frame is shorter than 4 GiB");
     bytes[start - 4..start].copy_from_slice(&length.to_le_bytes());
     bytes
@@ -258,10 +258,7 @@ fn read_frame<'a, T: Deserialize<'a>>(
     buffer.clear();
     // The buffer grows only with the bytes that are there, whatever a damaged length says.
     stream.take(length.into()).read_to_end(buffer)?;
-    match postcard::take_from_bytes(buffer) {
-        Ok((value, [])) => Ok(value),
-        _ => Err(RestoreError::Malformed),
-    }
+    postcard::from_bytes_exact(buffer).map_err(|_| RestoreError::Malformed)
 }
 
 fn read_array<const N: usize>(stream: &mut impl Read) -> io::Result<[u8; N]> {

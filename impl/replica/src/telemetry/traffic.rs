@@ -165,10 +165,7 @@ impl Traffic {
     /// Returns what is known of the round trip to `peer`.
     pub fn round_trip(&self, peer: ServerId) -> RoundTrip {
         let peers = self.peers.lock();
-        peers
-            .get(&peer)
-            .map(|peer| peer.round_trip)
-            .unwrap_or_default()
+        peers.get(&peer).map_or_default(|peer| peer.round_trip)
     }
 
     /// Returns whether to log now why a datagram of `peer` was dropped: at most once a minute for each peer.

@@ -116,7 +116,7 @@ fn datagram(source: &mut Source) -> Vec<u8> {
         held: stamp(source),
     };
     let message = message(source);
-    let mut content = postcard::to_stdvec(&message).expect("a message has an encoding");
+    let mut content = postcard::to_vec(&message).expect("a message has an encoding");
 
     let mut write = || WriteId {
         incarnation: source.number(),

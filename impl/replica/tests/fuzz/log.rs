@@ -237,7 +237,7 @@ fn postcard_writes(source: &mut Source) -> Vec<u8> {
     };
 
     let writes: Vec<Write> = (0..source.below(3)).map(|_| write(source)).collect();
-    postcard::to_stdvec(&(writes, KnownWrites::default())).unwrap_or_default()
+    postcard::to_vec(&(writes, KnownWrites::default())).unwrap_or_default()
 }
 
 /// Changes the head of a segment and updates its checksum.

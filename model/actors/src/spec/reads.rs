@@ -63,7 +63,7 @@ pub(super) fn lets_old_promise_end(step: &CoreStep) -> CheckResult {
 
 /// Checks that every accepted read is still open, or is now either answered or refused.
 pub(super) fn keeps_reads(step: &CoreStep) -> CheckResult {
-    let mut before = step.before.map(unanswered).unwrap_or_default();
+    let mut before = step.before.map_or_default(unanswered);
     if let (Some(Input::Read(id)), Some(Answer::Reading)) = (step.input, step.effects.answer) {
         before.push(*id);
     }

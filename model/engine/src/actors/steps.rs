@@ -52,7 +52,7 @@ impl Machine<'_> {
                     .collect(),
             };
         }
-        postcard::to_stdvec(&described).map_err(|error| Error::Cluster(error.to_string()))
+        postcard::to_vec(&described).map_err(|error| Error::Cluster(error.to_string()))
     }
 
     /// Adds the actor states, messages and steps of another process to the tables.

@@ -36,7 +36,7 @@ impl Writer {
     }
 
     pub fn put(&mut self, value: &impl Serialize) -> io::Result<()> {
-        let bytes = postcard::to_stdvec(value).map_err(io::Error::other)?;
+        let bytes = postcard::to_vec(value).map_err(io::Error::other)?;
         self.checksum.write(&bytes);
         self.file.write_all(&(bytes.len() as u64).to_le_bytes())?;
         self.file.write_all(&bytes)?;

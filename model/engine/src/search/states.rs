@@ -230,10 +230,7 @@ impl<const W: usize> StateStore<W> {
 
     /// Removes and returns the states that `spill_table` and `resolve` have confirmed as new in this level.
     pub fn take_confirmed(&mut self) -> Vec<Range<u32>> {
-        self.files
-            .as_mut()
-            .map(Files::take_confirmed)
-            .unwrap_or_default()
+        self.files.as_mut().map_or_default(Files::take_confirmed)
     }
 
     /// Moves the parents and steps of the states below `number` to disk, once the table has moved there.

@@ -93,7 +93,7 @@ impl<const W: usize> Records<W> {
         let increment = |block: u32| Some(block + 1).filter(|&next| next < u32::MAX / BLOCK);
         let block = self
             .blocks
-            .fetch_update(Ordering::Relaxed, Ordering::Relaxed, increment);
+            .try_update(Ordering::Relaxed, Ordering::Relaxed, increment);
         cursor.start = block.ok()? * BLOCK;
         cursor.next = cursor.start;
         cursor.end = cursor.start + BLOCK;

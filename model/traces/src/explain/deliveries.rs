@@ -342,15 +342,14 @@ impl Delivery<'_> {
         match entries {
             // A heartbeat. It gets this reason only if the follower knew the leader already. If it advances
             // commitIndex, `of_leader_commit` explains that instead.
-            [] if was.commit() == is.commit() => Some(
+            [] if was.commit() == is.commit() => (was.leader() == Some(from)).then(|| {
                 cite!(
                     "§5.2",
                     "{id} stays a follower",
                     because = "it hears from the leader {from}"
                 )
-                .obvious(),
-            )
-            .filter(|_| was.leader() == Some(from)),
+                .obvious()
+            }),
             // A repeated or delayed request, which brings nothing new.
             [.., last] if !has_new_log && has_entry(was, last.id) => Some(Reason {
                 decision: Decision::new(&id, Subject::Append, is_accepted, prev_comparison)

@@ -4,7 +4,7 @@ use raftlab_actors::{Action, Bounds, RaftModel, Setup, label};
 use raftlab_traces::execution::Execution;
 use raftlab_traces::gallery;
 use rand_chacha::ChaCha8Rng;
-use rand_chacha::rand_core::{RngCore, SeedableRng};
+use rand_chacha::rand_core::{Rng, SeedableRng};
 
 fn model(bounds: &str) -> RaftModel {
     RaftModel::new(Setup::new(

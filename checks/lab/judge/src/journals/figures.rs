@@ -116,7 +116,7 @@ impl Digest {
         // on every platform.
         let mut hasher = SipHasher13::new();
         hasher.write(&self.0.to_le_bytes());
-        hasher.write(&postcard::to_allocvec(entry).unwrap_or_default());
+        hasher.write(&postcard::to_vec(entry).unwrap_or_default());
         Digest(hasher.finish())
     }
 }

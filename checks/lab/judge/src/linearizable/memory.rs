@@ -14,7 +14,7 @@ pub type Used = Box<[u64]>;
 /// States of the search that are known to lead to no valid order.
 #[derive(Debug, Default)]
 pub struct DeadEnds {
-    dead: HashMap<u128, SmallVec<[Used; 1]>>,
+    dead: HashMap<u128, SmallVec<Used, 1>>,
     count: usize,
 }
 

@@ -34,7 +34,7 @@ use std::collections::HashMap;
 use std::time::Instant;
 
 use rand_chacha::ChaCha8Rng;
-use rand_chacha::rand_core::{RngCore, SeedableRng};
+use rand_chacha::rand_core::{Rng, SeedableRng};
 
 use super::links::Links;
 use super::memory::{DeadEnds, Used};

@@ -28,8 +28,7 @@ impl Forged {
         let (mut step, rest) = postcard::take_from_bytes::<RecordedInput>(&payload[1..]).unwrap();
         let mut outcome = postcard::from_bytes::<StepDigest>(rest).unwrap();
         edit(&mut step, &mut outcome);
-        *payload =
-            postcard::to_extend(&outcome, postcard::to_extend(&step, vec![2]).unwrap()).unwrap();
+        *payload = postcard::to_vec(&(2_u8, step, outcome)).unwrap();
     }
 
     /// Returns the records that are steps, with their inputs.

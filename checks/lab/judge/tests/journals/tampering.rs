@@ -161,7 +161,7 @@ fn a_removed_step_is_found_despite_valid_checksums() {
 
         // Correct the end record too, so that the number of steps no longer reveals the gap.
         let step_count = forged.steps().len() as u64;
-        let end_record = postcard::to_extend(&step_count, vec![Kind::End as u8]).unwrap();
+        let end_record = postcard::to_vec(&(Kind::End as u8, step_count)).unwrap();
         *forged.payloads.last_mut().unwrap() = end_record;
         forged.write(&path);
         let report = cluster.validate(None);
@@ -373,8 +373,7 @@ fn with_start(name: &str, edit: impl FnOnce(&mut CoreConfig, &mut Durable)) -> R
     edit(&mut config, &mut disk);
     outcome.term = disk.term;
     outcome.last = disk.log.last();
-    let start = postcard::to_extend(&(real_time, config, disk), vec![1]).unwrap();
-    forged.payloads[0] = postcard::to_extend(&outcome, start).unwrap();
+    forged.payloads[0] = postcard::to_vec(&(1_u8, real_time, config, disk, outcome)).unwrap();
     forged.write(&path);
     cluster.validate(None)
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use raftlab_judge::history::{Action, History, Operation, Outcome};
 use rand_chacha::ChaCha8Rng;
-use rand_chacha::rand_core::{RngCore, SeedableRng};
+use rand_chacha::rand_core::{Rng, SeedableRng};
 
 /// The mix of operations.
 #[derive(Clone, Copy, Debug)]

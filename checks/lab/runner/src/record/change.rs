@@ -116,7 +116,7 @@ impl Change {
         if self.server.is_some() {
             return self.is_at(server);
         }
-        let named = self.fault().map(Fault::servers).unwrap_or_default();
+        let named = self.fault().map_or_default(Fault::servers);
         named.iter().any(|named| named.to_string() == server)
     }
 

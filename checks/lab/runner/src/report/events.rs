@@ -441,7 +441,7 @@ pub fn fault(record: &Record, window: &FaultWindow) -> stream::Fault {
     } = window;
     let servers = match change.server {
         Some(server) => vec![server],
-        None => change.fault().map(Fault::servers).unwrap_or_default(),
+        None => change.fault().map_or_default(Fault::servers),
     };
 
     // The page offers this command to end the fault.

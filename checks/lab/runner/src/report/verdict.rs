@@ -229,7 +229,7 @@ impl RunVerdict {
             _ => {
                 let first = deciding.next();
                 also_failed.extend(deciding.map(name));
-                first.map(CheckResult::headline).unwrap_or_default()
+                first.map_or_default(CheckResult::headline)
             }
         };
 

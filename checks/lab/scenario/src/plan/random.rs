@@ -1,7 +1,7 @@
 //! Random numbers from a seed, the same on every platform.
 
 use rand_chacha::ChaCha8Rng;
-use rand_chacha::rand_core::{RngCore, SeedableRng};
+use rand_chacha::rand_core::{Rng, SeedableRng};
 
 /// Random numbers from a seed.
 #[derive(Debug)]

@@ -26,7 +26,7 @@ pub fn check(status: &Status, replica: &Replica) -> AuditResult {
     equal("status.server", raft.id(), status.server)?;
     equal("status.term", raft.term(), status.term)?;
     equal("status.role", role, status.role)?;
-    let unfit_reason = Some(status.role_reason).filter(|_| !explains_role(status));
+    let unfit_reason = (!explains_role(status)).then_some(status.role_reason);
     equal("a reason that does not fit the role", None, unfit_reason)?;
 
     let log = raft.log();

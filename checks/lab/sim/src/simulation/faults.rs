@@ -6,7 +6,7 @@ use raftlab_replica::faults::clock::TRUE_RATE_PPM;
 use raftlab_replica::replica::ReplicaInput;
 use raftlab_replica::storage::disk::{self, MemoryDisk};
 use raftlab_replica::storage::wal::Damage;
-use rand_chacha::rand_core::RngCore;
+use rand_chacha::rand_core::Rng;
 
 use super::{Scheduled, Simulation};
 use crate::buggify::coin_flip;

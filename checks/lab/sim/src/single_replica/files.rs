@@ -138,7 +138,7 @@ impl SingleReplica {
         if damage.inject(&copy, random).is_ok()
             && let Ok(accepted) = wal::inspect(&copy, &mut |_| {})
         {
-            let found = accepted.map(|log| log.durable).unwrap_or_default();
+            let found = accepted.map_or_default(|log| log.durable);
             self.note(equal_durable(self.host.wal().durable(), &found));
         }
     }

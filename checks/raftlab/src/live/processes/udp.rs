@@ -305,8 +305,7 @@ impl System for Udp {
         connection
             .chaos()
             .await
-            .map(|chaos| chaos.active)
-            .unwrap_or_default()
+            .map_or_default(|chaos| chaos.active)
     }
 }
 

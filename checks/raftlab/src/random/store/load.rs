@@ -9,7 +9,7 @@ use raftlab_replica::network::peers::Address;
 use raftlab_replica::network::wire::COMMAND_BYTES_MAX;
 use raftlab_replica::store::{Bytes, Command, FoundingId, MemberChange, Operation};
 use rand_chacha::ChaCha8Rng;
-use rand_chacha::rand_core::{RngCore, SeedableRng};
+use rand_chacha::rand_core::{Rng, SeedableRng};
 
 use super::model::Model;
 

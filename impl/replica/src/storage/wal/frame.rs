@@ -85,15 +85,14 @@ pub fn append(bytes: &mut Vec<u8>, payload: &[u8], seed: Seed, offset: u64) {
     bytes.reserve(framed_len(payload.len()));
     bytes.extend_from_slice(&head(seed, offset, len, crc32c::crc32c(payload)));
 
-    let mut blocks = payload.chunks_exact(BLOCK_PAYLOAD_BYTES);
-    for payload in &mut blocks {
+    let (blocks, rest) = payload.as_chunks::<BLOCK_PAYLOAD_BYTES>();
+    for payload in blocks {
         let mut block = [PAYLOAD; BLOCK_BYTES];
         block[..BLOCK_PAYLOAD_BYTES].copy_from_slice(payload);
         bytes.extend_from_slice(&block);
     }
 
     // The last block is padded with zeros.
-    let rest = blocks.remainder();
     if !rest.is_empty() {
         let mut block = [0; BLOCK_BYTES];
         block[..rest.len()].copy_from_slice(rest);
@@ -131,7 +130,7 @@ fn head_at(segment: &[u8], seed: Seed, offset: usize) -> Option<RecordHead> {
 /// Extracts the payload of a record from the blocks after its header. Returns `None` if they are damaged or incomplete.
 fn unpack(blocks: &[u8], head: RecordHead) -> Option<Vec<u8>> {
     let mut payload = Vec::with_capacity(blocks.len());
-    for block in blocks.chunks_exact(BLOCK_BYTES) {
+    for block in blocks.as_chunks::<BLOCK_BYTES>().0 {
         let (bytes, block_type) = block.split_at(BLOCK_PAYLOAD_BYTES);
         if block_type != [PAYLOAD] {
             return None;

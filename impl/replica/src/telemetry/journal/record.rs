@@ -4,7 +4,6 @@ use raftlab_core::{
     Config, ConfigError, DiskIo, Durable, Effects, Features, Index, Input, Limits, LogId, Part,
     Raft, Term, Time, Voters,
 };
-use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use crate::storage::wal::Identity;
@@ -181,8 +180,7 @@ impl Head {
 
 /// Appends the encoding of a value to a record.
 pub fn put(bytes: &mut Vec<u8>, value: &impl Serialize) {
-    let extended = postcard::to_extend(value, std::mem::take(bytes));
-    *bytes = extended.expect("inputs and effects of the core can be encoded");
+    postcard::to_extend(value, bytes).expect("inputs and effects of the core can be encoded");
 }
 
 /// Fills in the header of a complete record. `record` includes the space for the header.
@@ -210,7 +208,7 @@ pub fn decode(payload: &[u8]) -> Option<Record> {
     match Kind::from_repr(*kind)? {
         Kind::Begin => {
             let ((real_time, config, durable), rest) = postcard::take_from_bytes(body).ok()?;
-            let outcome = Some(decode_all(rest)?);
+            let outcome = Some(postcard::from_bytes_exact(rest).ok()?);
             Some(Record::CoreStart(Box::new(CoreStart {
                 real_time,
                 config,
@@ -220,20 +218,15 @@ pub fn decode(payload: &[u8]) -> Option<Record> {
         }
         Kind::Step => {
             let (step, rest) = postcard::take_from_bytes(body).ok()?;
-            Some(Record::Step(step, Some(decode_all(rest)?)))
+            Some(Record::Step(
+                step,
+                Some(postcard::from_bytes_exact(rest).ok()?),
+            ))
         }
         Kind::Output => body.is_empty().then_some(Record::Output),
         Kind::End => Some(Record::End {
-            steps: decode_all(body)?,
+            steps: postcard::from_bytes_exact(body).ok()?,
         }),
-        Kind::Unfinished => Some(Record::Unfinished(decode_all(body)?)),
-    }
-}
-
-/// Decodes a value that takes up all of `bytes`.
-fn decode_all<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
-    match postcard::take_from_bytes(bytes) {
-        Ok((value, [])) => Some(value),
-        _ => None,
+        Kind::Unfinished => Some(Record::Unfinished(postcard::from_bytes_exact(body).ok()?)),
     }
 }

@@ -193,7 +193,7 @@ impl Client {
             format!("it applies nothing after index {applied}, although {commit} is committed")
         };
         let role = if stuck == id { "leader" } else { "follower" };
-        let pair = Some([id, stuck]).filter(|_| stuck != id);
+        let pair = (stuck != id).then_some([id, stuck]);
         (format!("the {role} {stuck} is stuck: {lag}"), pair)
     }
 }

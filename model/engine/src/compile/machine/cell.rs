@@ -16,7 +16,7 @@ use crate::store::chunks::Chunks;
 use crate::store::hash::fold;
 
 /// List of message numbers. It needs no heap allocation for up to 32 messages, and there are rarely more.
-pub(crate) type MessageList = SmallVec<[u32; 32]>;
+pub(crate) type MessageList = SmallVec<u32, 32>;
 
 /// All messages that were ever sent to one actor, in the order of their first appearance.
 pub(crate) struct Arrivals {
@@ -69,7 +69,7 @@ impl Tables {
     /// sorted by sender, and then by arrival.
     pub fn messages(&self, cell: &Cell) -> MessageList {
         if self.network != NetworkKind::Set {
-            return MessageList::from_slice(&cell.inbox);
+            return MessageList::from(&cell.inbox[..]);
         }
         let actor = self.locals.get(cell.local).actor;
         let mut messages: MessageList = self.unpacked(actor, &cell.inbox).collect();
@@ -309,7 +309,7 @@ impl Machine<'_> {
     fn cell_of_changed_actor(&self, cell: &Cell, local: u32) -> u32 {
         let actor = self.locals.get(local).actor;
         let mut key = self.locals.key(local);
-        let mut inbox = SmallVec::<[u32; 64]>::new();
+        let mut inbox = SmallVec::<u32, 64>::new();
 
         for (index, &word) in (0..).zip(&cell.inbox) {
             let kept = if word == 0 {

@@ -101,7 +101,7 @@ impl<'m> Machine<'m> {
     /// Makes all actors of `state` enter the lowest term for which one of them waits. Returns the properties that they
     /// violate or reach by it, as a bit set, or `None` if no actor waits.
     pub(crate) fn begin_next_term(self, state: &mut [u32]) -> Option<u32> {
-        let cells: SmallVec<[&Cell; 8]> = state[..self.actors]
+        let cells: SmallVec<&Cell, 8> = state[..self.actors]
             .iter()
             .map(|&cell| self.cells.get(cell))
             .collect();

@@ -13,7 +13,7 @@ use raftlab_common::{Failure, os};
 use raftlab_core::ServerId;
 use raftlab_replica::faults::chaos::{DiskFault, Fault as Counter};
 use rand_chacha::ChaCha8Rng;
-use rand_chacha::rand_core::{RngCore, SeedableRng};
+use rand_chacha::rand_core::{Rng, SeedableRng};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
@@ -23,7 +23,7 @@ use crate::live::processes::system::System;
 use crate::live::processes::{LOOKS_EVERY, Processes, parent_death};
 
 /// Delay of a sync that stalls: longer than any run. It ends when `strace` does.
-const STALLS_FOR: Duration = Duration::from_secs(24 * 3600);
+const STALLS_FOR: Duration = Duration::from_hours(24);
 
 /// Time in which `strace` must attach to a process.
 const ATTACHES_WITHIN: Duration = Duration::from_secs(5);

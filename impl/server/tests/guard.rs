@@ -10,7 +10,7 @@ fn is_refused(headers: &[(&'static str, &str)]) -> bool {
     let headers = headers.iter().map(|(name, value)| {
         (
             header::HeaderName::from_static(name),
-            header::HeaderValue::from_str(value).unwrap(),
+            header::HeaderValue::from_bytes(value.as_bytes()).unwrap(),
         )
     });
     access.refuses(&headers.collect()).is_some()

@@ -95,8 +95,12 @@ def require_drawn(check: Path, trace: str, plant: str) -> None:
     environment = {**os.environ, "PLANT": plant, "COLUMNS": "300"}
     text = subprocess.run([check, "replay", trace], env=environment, capture_output=True, text=True, check=True).stdout
     drawing, ending = text.rsplit("✗", 1)
-    # The events that follow the last step come after the drawing, and may add entries.
-    if "\n then  " in drawing.partition("\n logs  ")[2]:
+    # Some traces are told in words, with no drawing of logs. The events that follow the last step come after the drawing, and may add entries.
+    _, logs, after_logs = drawing.partition("\n logs  ")
+    if not logs or "\n then  " in after_logs:
+        return
+    # A panic may name an entry that the core has refused to store.
+    if "“no panic”" in ending:
         return
     entry = re.compile(r"(?<![\w@])\d+@\d+(?::(?:\{.*?\}|[\w=?]+))?")
     # An entry can be named without its content.

@@ -187,7 +187,7 @@ fn access_list(path: &Path) -> io::Result<String> {
 /// Returns the security identifier of this user, such as `S-1-5-21-1-2-3-1001`.
 fn this_user() -> io::Result<String> {
     let pid = Pid::from_u32(std::process::id());
-    let system = look_up(pid);
+    let system = look_up(pid).map_err(io::Error::other)?;
     let user = system.process(pid).and_then(sysinfo::Process::user_id);
     user.map(|user| user.to_string())
         .ok_or_else(|| io::Error::other("Windows does not tell who the user is"))
@@ -255,14 +255,14 @@ pub fn send(signal: Signal, pid: u32) -> bool {
 
 pub fn is_running(pid: u32) -> bool {
     let pid = Pid::from_u32(pid);
-    look_up(pid).process(pid).is_some()
+    look_up(pid).is_ok_and(|system| system.process(pid).is_some())
 }
 
-fn look_up(pid: Pid) -> System {
+fn look_up(pid: Pid) -> Result<System, sysinfo::Error> {
     let wanted = ProcessRefreshKind::nothing().with_user(UpdateKind::Always);
-    let mut system = System::new();
+    let mut system = System::new()?;
     system.refresh_processes_specifics(ProcessesToUpdate::Some(&[pid]), false, wanted);
-    system
+    Ok(system)
 }
 
 pub fn fatal_signal(_status: ExitStatus) -> Option<i32> {

@@ -176,8 +176,9 @@ export class Strip {
     const firstStale = requests.filter(({ violation }) => violation).slice(-1);
     const writes = requests.filter(({ command }) => command);
 
-    const marks = [svg("text", { class: "rv-tick", x: 4, y }, "client")];
-    const taken = [];
+    const label = { x: 4, width: textWidth("client", FONT_SIZE, 700) };
+    const marks = [svg("text", { class: "rv-tick", x: label.x, y }, "client")];
+    const taken = [label];
     const isFree = ({ x, width }) =>
       x > this.#axis.left - MARK_WIDTH &&
       x + width < this.#axis.width &&

@@ -95,7 +95,7 @@ def require_drawn(check: Path, trace: str, plant: str) -> None:
     environment = {**os.environ, "PLANT": plant, "COLUMNS": "300"}
     text = subprocess.run([check, "replay", trace], env=environment, capture_output=True, text=True, check=True).stdout
     drawing, ending = text.rsplit("✗", 1)
-    # Some traces are told in words, with no drawing of logs. The events that follow the last step come after the drawing, and may add entries.
+    # Some traces have no drawing of the logs. In others, events come after the drawing, and may add entries.
     _, logs, after_logs = drawing.partition("\n logs  ")
     if not logs or "\n then  " in after_logs:
         return

@@ -72,6 +72,5 @@ pub fn saved_forms(text: &str) -> Vec<(&'static str, Vec<u8>)> {
     ]
 }
 
-/// Every test program that uses this crate gets the allocator of the programs. The system's took a fifth of their time.
-#[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+// Every test program that uses this crate gets the allocator of the programs.
+use raftlab_allocator as _;

@@ -2,8 +2,7 @@
 
 use std::process::ExitCode;
 
-#[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+use raftlab_allocator as _;
 
 fn main() -> ExitCode {
     raftlab_common::os::run_main(|| raftlab_check::main(std::env::args_os().collect()))

@@ -5,11 +5,9 @@ use std::process::ExitCode;
 
 use raftlab::commands;
 use raftlab::live::processes::parent_death;
+use raftlab_allocator as _;
 use raftlab_common::{exit, os};
 use raftlab_terminal::console;
-
-#[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
     os::run_main(run)

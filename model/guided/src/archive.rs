@@ -79,6 +79,8 @@ pub(crate) struct Archive {
     group_of_promise: Map<Promise, usize>,
     /// The positions in `groups`, by the stage of a sequence. Any other search has only one stage.
     groups_of_stage: BTreeMap<usize, Vec<usize>>,
+    /// Strength of the strongest clue of any entry, or 0.
+    pub strongest_clue: u32,
 }
 
 impl Archive {
@@ -104,6 +106,7 @@ impl Archive {
             groups: Vec::new(),
             group_of_promise: Map::default(),
             groups_of_stage: BTreeMap::new(),
+            strongest_clue: 0,
         }
     }
 
@@ -140,6 +143,7 @@ impl Archive {
         }
 
         self.discoveries += 1;
+        self.strongest_clue = self.strongest_clue.max(promise.clue.strength());
         self.entries.push(Entry {
             position: position.clone(),
             tries: 0,
@@ -215,7 +219,7 @@ impl Archive {
     /// Chooses the position to continue from. It prefers promising ones, novel ones, rarely tried ones, and
     /// short paths, which have most of their bounds left.
     pub fn choose(&mut self, rng: &mut Rng) -> Position {
-        let percent = match self.strongest_clue() {
+        let percent = match self.strongest_clue {
             0 => CLOSE_CALL_PERCENT,
             _ => self.promising_percent,
         };
@@ -257,15 +261,6 @@ impl Archive {
                 .max_by_key(|(promise, _)| promise.strength())
         };
         chosen.map_or(&[], |(_, indexes)| indexes)
-    }
-
-    /// Returns the strength of the strongest clue so far, or 0.
-    pub fn strongest_clue(&self) -> u32 {
-        let strengths = self
-            .groups
-            .iter()
-            .map(|(promise, _)| promise.clue.strength());
-        strengths.max().unwrap_or(0)
     }
 
     /// Returns an early position for each clue, or several.

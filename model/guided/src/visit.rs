@@ -105,7 +105,7 @@ impl Visit {
             if prober.stuck.is_some() && guided.ends_when_stuck() {
                 return false;
             }
-            let has_clue = rounds.archive.strongest_clue() >= steps.strength_needed;
+            let has_clue = rounds.archive.strongest_clue >= steps.strength_needed;
             let limit = if has_clue {
                 steps.work
             } else {
@@ -192,7 +192,7 @@ fn worth_a_lead(rounds: &mut Rounds, steps: &RandomSteps) -> Vec<Position> {
     chosen.dedup_by_key(|position| position.clue);
     chosen.truncate(NEW_LEADS_MAX);
 
-    if !known.is_empty() && rounds.archive.strongest_clue() >= steps.strength_needed {
+    if !known.is_empty() && rounds.archive.strongest_clue >= steps.strength_needed {
         chosen.push(rounds.rng.one_of(&known));
     }
     chosen.into_iter().cloned().collect()

@@ -1,15 +1,25 @@
 
 // Our additions to the page of stateright's Explorer. They come with its first script, so they run before its `app.js`.
 
+// Firefox fails the open requests of a page that the user leaves. That does not mean that the Explorer is gone.
+let isLeaving = false;
+addEventListener("beforeunload", () => (isLeaving = true));
+addEventListener("pageshow", () => (isLeaving = false));
+
 // The page sends its requests to the root, but each of our worlds has a path of its own.
 const fetchFromRoot = window.fetch;
 window.fetch = async (path, options) => {
-  const response = await fetchFromRoot(`.${path}`, options).catch((error) => {
+  try {
+    const response = await fetchFromRoot(`.${path}`, options);
+    // A request can also fail halfway through its answer.
+    await response.clone().arrayBuffer();
+    if (find("#trouble")?.textContent === GONE) showTrouble("");
+    return response;
+  } catch (error) {
+    if (isLeaving) return new Promise(() => {});
     showTrouble(GONE);
     throw error;
-  });
-  if (find("#trouble")?.textContent === GONE) showTrouble("");
-  return response;
+  }
 };
 
 const GONE = "The Explorer does not answer, so nothing can move. Start `check explore` again: this address stays valid.";

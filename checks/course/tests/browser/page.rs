@@ -493,10 +493,9 @@ impl Page {
 
     /// Checks that the page is not wider than its window.
     fn check_width(&self) {
-        let wide = self
-            .evaluate("document.documentElement.scrollWidth")
-            .as_u64()
-            .expect("a width");
+        // While a click leads to another page, there may be no width.
+        let width = || self.evaluate("document.documentElement?.scrollWidth");
+        let wide = self.wait("a width", || width().as_u64());
         assert!(
             wide <= self.window.width,
             "the page is {wide} pixels wide, not {}\n{}",

@@ -33,6 +33,9 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - run: rustup component add clippy
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 26
       - run: apt-get update && apt-get install -y chromium chromium-driver z3
       - run: cargo install --locked cargo-deny
       - run: .ci/more

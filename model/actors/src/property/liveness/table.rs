@@ -68,7 +68,7 @@ const LOAD_WITHOUT_N3: Phase = Phase {
     ..cutting(Links::of(3))
 };
 
-/// All liveness properties. A search of a world checks only those that [`Setup::liveness`](crate::Setup::liveness) lists.
+/// All liveness properties.
 pub const LIVENESS: &[Property] = &[
     SERVES,
     SERVES_DESPITE_FAULTS,

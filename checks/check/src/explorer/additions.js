@@ -11,11 +11,13 @@ const fetchFromRoot = window.fetch;
 window.fetch = async (path, options) => {
   try {
     const response = await fetchFromRoot(`.${path}`, options);
-    // A request can also fail halfway through its answer.
-    await response.clone().arrayBuffer();
+    // Reading the answer can fail, too, so it is read here.
+    const text = await response.text();
+    response.json = async () => JSON.parse(text);
     if (find("#trouble")?.textContent === GONE) showTrouble("");
     return response;
   } catch (error) {
+    await new Promise((done) => setTimeout(done, LEAVING_NOTICE_MS));
     if (isLeaving) return new Promise(() => {});
     showTrouble(GONE);
     throw error;
@@ -24,6 +26,9 @@ window.fetch = async (path, options) => {
 
 const GONE = "The Explorer does not answer, so nothing can move. Start `check explore` again: this address stays valid.";
 const NO_SUCH_PATH = "The steps in this address are not possible in this world, so the path ends before the first of them.";
+
+/** Time after a failed request within which the page learns that the user is leaving it, in milliseconds. */
+const LEAVING_NOTICE_MS = 300;
 
 /** Time between two requests for the status, in milliseconds. By itself, the page asks only every five seconds. */
 const STATUS_INTERVAL_MS = 500;

@@ -19,12 +19,12 @@ jobs:
     # From nothing, .ci/all has taken 171 minutes on two slow cores.
     timeout-minutes: 300
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       - run: rustup component add clippy rustfmt
       # For cargo-deny.
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
       # Debian's Node.js is too old for the tools that check the page.
-      - uses: actions/setup-node@v4
+      - uses: actions/setup-node@v7
         with:
           node-version: 26
       - run: .ci/all

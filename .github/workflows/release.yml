@@ -15,7 +15,7 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 60
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       - run: checks/course/build.sh
       - name: The committed course was built from the committed sources
         run: |
@@ -35,7 +35,7 @@ jobs:
     container: ${{ matrix.container }}
     timeout-minutes: 60
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       - if: matrix.container
         run: |
           curl --fail --silent --show-error https://sh.rustup.rs | sh -s -- -y --profile minimal
@@ -52,7 +52,7 @@ jobs:
           ./check run election
           ./raftlab run truncated
           ./raftlab-server --version
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: ${{ matrix.target }}
           path: dist/*
@@ -63,7 +63,7 @@ jobs:
     permissions:
       contents: write
     steps:
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
         with:
           merge-multiple: true
       - run: for archive in raftlab-*; do sha256sum "$archive" | tee "$archive.sha256"; done

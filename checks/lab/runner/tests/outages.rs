@@ -276,6 +276,22 @@ fn a_healthy_majority_that_is_not_used_is_named_with_what_holds_it_back() {
 }
 
 #[test]
+fn a_majority_whose_servers_fail_in_turn_is_not_called_healthy() {
+    let turns = "stall-disk n1; wait 1s; heal; stall-disk n2; wait 1s; heal; stall-disk n3; wait 1s; heal; ";
+    // Without this rule, the followers never get the entries that they have missed, so the outage lasts.
+    let lines = format!(
+        "up 3 --without rejection-goes-back; move-leader n1; load 1 clients reads 0:1 rate 20; \
+         isolate n2; isolate n3; wait 300ms; heal; {}",
+        turns.repeat(4)
+    );
+    let headline = report(&lines).verdict.headline;
+    assert!(
+        headline.contains("outage of 1") && !headline.contains("healthy"),
+        "{headline}"
+    );
+}
+
+#[test]
 fn paused_and_stalled_servers_count_for_no_quorum() {
     for (faults, tolerates) in [
         ("wait 1s", Some(2)),

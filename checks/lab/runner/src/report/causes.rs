@@ -4,6 +4,8 @@
 //! leader, and from which no fault can be left out. Faults that make their part only unreliable are blamed only where
 //! the others do not explain the outage. If nothing explains most of it, its cause is not known.
 
+use std::collections::BTreeSet;
+
 use raftlab_common::format::{duration, enumerated};
 use raftlab_monitoring::Span;
 use raftlab_replica::telemetry::role::Role;
@@ -184,10 +186,10 @@ impl Conditions<'_> {
 
     /// Returns the healthy majority that an `outage` has left unused for the longest time, unless a recovery takes as long.
     pub fn unused_majority(&self, outage: Span) -> Option<UnusedMajority> {
-        let periods = self.periods(outage);
-        let is_healthy = |period: &Span| self.at(period.from_us).majority().is_some();
-        let healthy = union_within(periods.into_iter().filter(is_healthy).collect(), outage);
-        let span = healthy.into_iter().max_by_key(|span| span.us())?;
+        let (servers, span) = self
+            .healthy_majorities(outage)
+            .into_iter()
+            .max_by_key(|(servers, span)| (span.us(), servers.len()))?;
         if span.us() <= self.recovery_us(span.until_us) {
             return None;
         }
@@ -197,12 +199,31 @@ impl Conditions<'_> {
             .into_iter()
             .max_by_key(|period| period.us())?;
         let condition = self.at(typical.from_us);
-        let servers = condition.majority()?;
         Some(UnusedMajority {
             hindrance: self.hindrance(&condition, &servers, span),
             servers: servers.into_iter().map(String::from).collect(),
             span,
         })
+    }
+
+    /// Returns the majorities of an `outage`, each with a period throughout which those same servers could have worked.
+    fn healthy_majorities(&self, outage: Span) -> Vec<(Vec<&str>, Span)> {
+        let with_majority = |period: Span| Some((self.at(period.from_us).majority()?, period));
+        let periods = self.periods(outage).into_iter();
+        let healthy: Vec<_> = periods.filter_map(with_majority).collect();
+        let majorities: BTreeSet<_> = healthy.iter().map(|(servers, _)| servers).collect();
+
+        let mut found = Vec::new();
+        for majority in majorities {
+            let periods = healthy
+                .iter()
+                .filter(|(servers, _)| majority.iter().all(|server| servers.contains(server)))
+                .map(|(_, period)| *period);
+            for span in union_within(periods.collect(), outage) {
+                found.push((majority.clone(), span));
+            }
+        }
+        found
     }
 
     /// Returns the server that keeps the `healthy` ones from working during a `span`, if there is one.
@@ -226,13 +247,16 @@ impl Conditions<'_> {
             return Some(of(leader, true, faults));
         }
 
-        let mut elections = self.record.monitoring.events.iter().filter(|line| {
+        let elections = self.record.monitoring.events.iter().filter(|line| {
             span.covers(line.at_us)
                 && line.role() == Some(Role::Candidate)
                 && !healthy.contains(&line.event.server.as_str())
         });
         // A single election is part of any recovery.
-        let candidate = elections.nth(1)?.event.server.as_str();
+        let mut seen = BTreeSet::new();
+        let candidate = elections
+            .map(|line| line.event.server.as_str())
+            .find(|server| !seen.insert(*server))?;
         let is_outside = |condition: &Condition<'_>| condition.majority_of(candidate).is_none();
         Some(of(
             candidate,

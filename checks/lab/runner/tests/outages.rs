@@ -292,6 +292,15 @@ fn a_majority_whose_servers_fail_in_turn_is_not_called_healthy() {
 }
 
 #[test]
+fn a_leader_that_commits_between_two_samples_ends_an_outage() {
+    let with_load = built_in("failover");
+    for scenario in [with_load.replace("\nload", "\n# load"), with_load.into()] {
+        let Report { analysis, .. } = judge(&run(&scenario));
+        assert_eq!(analysis.outages.len(), 10, "{:#?}", analysis.outages);
+    }
+}
+
+#[test]
 fn paused_and_stalled_servers_count_for_no_quorum() {
     for (faults, tolerates) in [
         ("wait 1s", Some(2)),

@@ -6,7 +6,7 @@
 //! A [gap](Record::gaps) in the observation is never part of an outage.
 
 use raftlab_common::format::duration;
-use raftlab_monitoring::roles::leaderless;
+use raftlab_monitoring::roles::{Leadership, leaderless};
 use raftlab_monitoring::{Sample, Span};
 use serde::Serialize;
 
@@ -130,12 +130,28 @@ fn without_evidence(record: &Record, analysis: &Analysis, observed: Span) -> Vec
     let elections = analysis.leaderships.iter().map(|led| led.span.from_us);
     moments.extend(elections.filter(|at_us| at_us + 2 * SAMPLES_EVERY_US > observed.until_us));
 
+    // Nor can one show a leader that is gone again at once. But its followers may show that it has committed.
+    for Leadership { span, .. } in &analysis.leaderships {
+        if span.us() < 2 * SAMPLES_EVERY_US && has_committed(&record.monitoring.samples, *span) {
+            moments.extend([span.from_us, span.until_us]);
+        }
+    }
+
     moments.sort_unstable();
     let between = moments.windows(2).map(|pair| Span::new(pair[0], pair[1]));
     between
         .flat_map(|period| record.observed_parts(period))
         .filter(|period| period.us() > resolution_us(analysis))
         .collect()
+}
+
+/// Returns whether the first samples after a `span` have a higher commitIndex than all before it.
+fn has_committed(samples: &[Sample], span: Span) -> bool {
+    let commit_at = |at_us: u64| {
+        let so_far = samples.iter().filter(|sample| sample.at_us <= at_us);
+        so_far.filter_map(|sample| sample.commit).max()
+    };
+    commit_at(span.until_us + 2 * SAMPLES_EVERY_US) > commit_at(span.from_us)
 }
 
 /// Returns the last time at which the samples show a working leader, in microseconds.

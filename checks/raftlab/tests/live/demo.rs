@@ -178,8 +178,8 @@ fn without_a_terminal_the_story_is_told_in_a_few_plain_lines() {
     let mut demo = Lab::start("demo-story", &["demo"]);
     let text = demo.read_until("VERDICT");
     for expected in [
-        "write x = 4: not confirmed",
-        "steps down: it hears from no majority",
+        "write x = 4: no answer, so it may still take effect",
+        "steps down, because it is in contact with 1 of 3 voters",
         "deletes an uncommitted entry: x=4",
         "5 writes were confirmed, and none was lost.",
         "The history is linearizable",

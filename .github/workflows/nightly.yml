@@ -16,7 +16,7 @@ jobs:
       image: rust:1-bookworm
       # strace injects disk faults from outside, and some tests mount small disks.
       options: --cap-add SYS_PTRACE --cap-add SYS_ADMIN --security-opt apparmor=unconfined
-    # From nothing, .ci/all has taken 171 minutes on two slow cores.
+    # .ci/all keeps two cores busy for about four hours.
     timeout-minutes: 300
     steps:
       - uses: actions/checkout@v7

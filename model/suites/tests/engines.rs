@@ -98,7 +98,9 @@ fn both_engines_agree(share: Share) {
             assert_eq!(found(&reduced), found(expected), "{bounds}");
             let is_symmetric = has_twins(&scope.setup().bounds) && !scope.unreduced;
             let has_fewer_states = reduced.report.progress.states < expected.report.progress.states;
-            assert_eq!(has_fewer_states, is_symmetric, "{bounds}");
+            // In some mixes, only the leader can take a step. A step of either twin would make at least three states.
+            let can_twins_act = expected.report.progress.states >= 3;
+            assert_eq!(has_fewer_states, is_symmetric && can_twins_act, "{bounds}");
 
             // It also finds the same if it stores only a hash of each state.
             let with_fingerprints = Method {

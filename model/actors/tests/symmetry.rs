@@ -460,9 +460,13 @@ const WEAKENED: [&str; 4] = [
 ];
 
 /// Small worlds for weakenings that break a property only after more steps than a short walk has: a new leader reads
-/// before it has committed anything, it counts a reply to an earlier leadership, or it compacts what a follower needs.
-/// The last three need features that [`WEAKENED`] lacks.
-const SEARCHED: [(Rule, &str); 6] = [
+/// before it has committed anything, it counts a reply to an earlier leadership, it compacts what a follower needs, or it
+/// is deposed while a read waits. The last three need features that [`WEAKENED`] lacks.
+const SEARCHED: [(Rule, &str); 7] = [
+    (
+        Rule::DeposedLeaderRefusesReads,
+        "2 servers · terms <= 2 · timeouts <= 2 · reads <= 1",
+    ),
     (
         Rule::NeededEntriesKept,
         "3 servers · terms <= 1 · timeouts <= 1 · compactions <= 1 · kept entries <= 1",

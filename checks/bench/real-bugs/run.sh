@@ -9,7 +9,7 @@ Usage: run.sh [NAME...]
 
   NAME    a bug, a change or a variant from planted.patch, such as round-2-6 or variant-4; all if absent
 
-It builds a copy of the last commit once, in about ten minutes. All names take over an hour more.
+It builds a copy of the last commit once, in about ten minutes. All names take about two hours more.
 END
 }
 

@@ -272,8 +272,9 @@ fn saved_steps_are_harmless() {
             let why = Property::guarantees().find_map(|guarantee| execution.violation(guarantee));
             assert_eq!(why, None, "{}", path.display());
         }
+        // A cluster that is stuck from the start has a trace without steps.
         assert!(
-            !execution.steps.is_empty(),
+            trace.steps.is_empty() || !execution.steps.is_empty(),
             "no step of {} is possible",
             path.display()
         );

@@ -38,6 +38,24 @@ fn an_election_after_a_transfer_keeps_its_reason() {
 }
 
 #[test]
+fn a_candidate_that_may_have_lost_is_not_said_to_follow_a_leader() {
+    for (answer, expected) in [
+        ("MsgVoteResp", RoleReason::Follows(None)),
+        ("MsgVoteResp rejection", RoleReason::Unknown),
+    ] {
+        let mut reader = LogReader::new(ServerId(2));
+        let mut read = |message: &str| reader.event(message, &|_| Some(ServerId(1)));
+        read("b2 is starting a new election at term 2");
+        read("b2 became candidate at term 3");
+        read(&format!("b2 received {answer} from a1 at term 3"));
+        let Some(EventKind::Role { reason, .. }) = read("b2 became follower at term 3") else {
+            panic!("no change of role")
+        };
+        assert_eq!(reason, expected, "{answer}");
+    }
+}
+
+#[test]
 fn a_refused_member_is_read_as_bytes_and_as_a_string() {
     let member = r#"{"id":7,"peerURLs":["http://127.0.0.1:7004"]}"#;
     let bytes: Vec<_> = member.bytes().map(|byte| byte.to_string()).collect();

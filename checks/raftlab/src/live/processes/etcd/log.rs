@@ -139,6 +139,8 @@ impl LogReader {
             {
                 self.reason = Some(RoleReason::NoLeader);
             }
+            // A candidate also becomes a follower when it has lost, so after a rejection that proves no leader.
+            [_, "received", _, "rejection", "from", ..] => self.reason = Some(RoleReason::Unknown),
             [_, "stepped", "down", "to", "follower", ..] => {
                 self.reason = Some(RoleReason::NoMajority);
             }

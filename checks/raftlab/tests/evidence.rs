@@ -131,8 +131,10 @@ fn read(path: &Path) -> String {
     fs_err::read_to_string(path).unwrap().replace('\r', "")
 }
 
+/// Returns a report as it is published, without the path of the checkout.
 fn text(report: &Report) -> String {
     format!("{}\nVERDICT {}\n", report.text(), report.verdict.verdict)
+        .replace(env!("CARGO_TARGET_TMPDIR"), "target/tmp")
 }
 
 /// Returns the file name and the text of each page.

@@ -30,6 +30,7 @@ fn repository() -> PathBuf {
 /// Returns the program, to be run from the repository's directory.
 fn check() -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_check"));
+    command.env_remove("COLUMNS");
     command.current_dir(repository());
     command
 }

@@ -27,6 +27,7 @@ fn repository() -> PathBuf {
 /// Returns the command `raftlab`, run in a temporary directory, where it may write files.
 fn lab() -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_raftlab"));
+    command.env_remove("COLUMNS");
     command.current_dir(env!("CARGO_TARGET_TMPDIR"));
     command
 }

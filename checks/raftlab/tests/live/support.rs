@@ -45,6 +45,7 @@ pub fn fresh_dir(name: &str) -> PathBuf {
 pub fn lab(dir: &Path, args: &[&str]) -> Command {
     fs::create_dir_all(dir).expect("a directory");
     let mut command = Command::new(env!("CARGO_BIN_EXE_raftlab"));
+    command.env_remove("COLUMNS");
     command.args(args).current_dir(dir).stdin(Stdio::null());
     command
 }

@@ -139,7 +139,7 @@ impl LogReader {
             {
                 self.reason = Some(RoleReason::NoLeader);
             }
-            // A candidate also becomes a follower when it has lost, so after a rejection that proves no leader.
+            // A rejected candidate becomes a follower if it loses or if it meets a leader. The log does not say which.
             [_, "received", _, "rejection", "from", ..] => self.reason = Some(RoleReason::Unknown),
             [_, "stepped", "down", "to", "follower", ..] => {
                 self.reason = Some(RoleReason::NoMajority);

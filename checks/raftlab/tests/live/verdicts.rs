@@ -12,7 +12,8 @@ use super::support::{Lab, all_output, fresh_dir, run_lab, verdict_of};
 fn check_nearly_true(on: &str) {
     let start = "up 3 --snapshot-count 20\nmove-leader n1\nexpect leader n1 within 30s\n";
     let scripts = [
-        "load 2 clients reads 1:9 rate 20 for 3s\nwait 4s\nstop n3\nstart n3\nexpect n3 installed a snapshot within 1s",
+        "load 2 clients reads 1:9 rate 20 for 3s\nwait 4s\nstop n3\nstart n3\nexpect all caught up within 30s\n\
+         expect n3 installed a snapshot within 1s",
         "pause n3 3s\nexpect no leader within 1500ms",
         "isolate n1\nexpect leader n1 within 500ms",
         "kill n1\nkill n2\nkill n3\nexpect x = 1 on all within 100ms",
@@ -28,11 +29,16 @@ fn check_nearly_true(on: &str) {
         let outcomes = directory::load(&home.join("run"))
             .expect("a record")
             .expectations;
-        assert!(!outcomes[1].holds, "{lines}\n{}", all_output(&output));
+        let (last, earlier) = outcomes.split_last().expect("an expectation");
+        let output = all_output(&output);
+        assert!(
+            earlier.iter().all(|outcome| outcome.holds) && !last.holds,
+            "{lines}\n{output}"
+        );
         assert_eq!(
             verdict_of(&home.join("run"), &Check::Scenario),
             Verdict::Unexpected,
-            "{lines}"
+            "{lines}\n{output}"
         );
     }
 }

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use raftlab_common::random::Rng;
+use raftlab_runner::report::outages::Outage;
 use raftlab_runner::{Report, Verdict};
 
 use crate::{built_in, judge, run};
@@ -298,6 +299,54 @@ fn a_leader_that_commits_between_two_samples_ends_an_outage() {
         let Report { analysis, .. } = judge(&run(&scenario));
         assert_eq!(analysis.outages.len(), 10, "{:#?}", analysis.outages);
     }
+}
+
+#[test]
+fn an_outage_does_not_go_on_through_a_confirmed_write() {
+    // Samples place a commit only roughly.
+    const MARGIN_US: u64 = 500_000;
+
+    let all_slow =
+        "slow-disk n1 100ms jitter 2s; slow-disk n2 100ms jitter 2s; slow-disk n3 100ms jitter 2s";
+    let cases = [
+        ("1s", all_slow),
+        ("5s", all_slow),
+        ("5s", "slow-disk n1 2500ms"),
+    ];
+    for seed in 1..=10 {
+        for (timeout, faults) in cases {
+            let lines = format!(
+                "up 3 --disk-io inline; seed {seed}; restart all --election-timeout {timeout}; expect leader within 20s; \
+                 move-leader n1; load 4 clients reads 0:1 rate 20 timeout 15s; wait 1s; {faults}; wait 60s"
+            );
+            let Report {
+                record, analysis, ..
+            } = report(&lines);
+            assert!(analysis.longest_outage_us() > 2 * MARGIN_US, "{lines}");
+
+            let confirmed = record.history.iter().filter(|write| write.is_done());
+            for end_us in confirmed.filter_map(|write| write.end_us) {
+                let around = analysis.outages.iter().find(|Outage { span, .. }| {
+                    span.from_us + MARGIN_US < end_us && end_us + MARGIN_US < span.until_us
+                });
+                assert_eq!(around, None, "{lines}: a write is confirmed at {end_us}");
+            }
+        }
+    }
+}
+
+#[test]
+fn what_a_former_leader_learns_later_does_not_split_an_outage() {
+    let lines = "up 3; move-leader n1; load 2 clients reads 0:1 rate 20 values 2KB; wait 1s; \
+                 link n1 n2 mtu 600; link n1 n3 mtu 600; wait 5s; kill n1; wait 4s; heal; start n1; wait 2s";
+    let Report {
+        record, analysis, ..
+    } = report(lines);
+    let outages = analysis.outages.iter();
+    let notable: Vec<_> = outages
+        .filter(|outage| outage.is_notable(&record))
+        .collect();
+    assert_eq!(notable.len(), 1, "{notable:#?}");
 }
 
 #[test]

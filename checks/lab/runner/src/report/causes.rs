@@ -219,7 +219,7 @@ impl Conditions<'_> {
                 .iter()
                 .filter(|(servers, _)| majority.iter().all(|server| servers.contains(server)))
                 .map(|(_, period)| *period);
-            for span in union_within(periods.collect(), outage) {
+            for span in union_within(periods.collect(), outage, &[]) {
                 found.push((majority.clone(), span));
             }
         }
@@ -319,7 +319,7 @@ impl Conditions<'_> {
                 span.until_us + self.recovery_us(span.until_us),
             )
         };
-        let covered = union_within(explained.iter().map(with_recovery).collect(), outage);
+        let covered = union_within(explained.iter().map(with_recovery).collect(), outage, &[]);
         let covered_us: u64 = covered.into_iter().map(Span::us).sum();
         covered_us > 0 && 2 * covered_us >= outage.us()
     }

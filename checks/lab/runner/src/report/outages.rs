@@ -5,6 +5,8 @@
 //! then. Elections and injected faults add the outages that are too short for them, or that an idle cluster hides.
 //! A [gap](Record::gaps) in the observation is never part of an outage.
 
+use std::collections::BTreeMap;
+
 use raftlab_common::format::duration;
 use raftlab_monitoring::roles::{Leadership, leaderless};
 use raftlab_monitoring::{Sample, Span};
@@ -78,10 +80,12 @@ pub fn outages(record: &Record, analysis: &Analysis) -> Vec<Outage> {
     }
     let conditions = analysis.conditions(record);
     spans.extend(conditions.certain_outages(observed));
+    let commits = commit_moments(&record.monitoring.samples);
     if record.setup.samples == Samples::All {
-        spans.extend(without_evidence(record, analysis, observed));
+        spans.extend(without_evidence(record, analysis, observed, &commits));
     }
-    let outages = union_within(spans, observed).into_iter();
+    // A commit ends an outage even if the next one begins at once.
+    let outages = union_within(spans, observed, &commits).into_iter();
     outages
         .flat_map(|outage| record.observed_parts(outage))
         .map(|mut span| {
@@ -122,9 +126,15 @@ pub(crate) fn resolution_us(analysis: &Analysis) -> u64 {
 }
 
 /// Returns the periods longer than the [resolution](resolution_us) in which no sample shows a working leader.
-fn without_evidence(record: &Record, analysis: &Analysis, observed: Span) -> Vec<Span> {
+fn without_evidence(
+    record: &Record,
+    analysis: &Analysis,
+    observed: Span,
+    commits: &[u64],
+) -> Vec<Span> {
     let mut moments = vec![observed.from_us, observed.until_us];
     moments.extend(working_moments(&record.monitoring.samples));
+    moments.extend(commits);
 
     // No sample can show a leader that is elected just before the end.
     let elections = analysis.leaderships.iter().map(|led| led.span.from_us);
@@ -143,6 +153,31 @@ fn without_evidence(record: &Record, analysis: &Analysis, observed: Span) -> Vec
         .flat_map(|period| record.observed_parts(period))
         .filter(|period| period.us() > resolution_us(analysis))
         .collect()
+}
+
+/// Returns about when a leader has committed entries that no server knew to be committed at its previous answer.
+fn commit_moments(samples: &[Sample]) -> Vec<u64> {
+    let mut highest = None;
+    // For each server: its previous answer, and the highest commitIndex of all servers at that time.
+    let mut previous = BTreeMap::new();
+    let mut moments = Vec::new();
+    for sample in samples.iter().filter(|sample| sample.reachable) {
+        highest = highest.max(sample.commit);
+        let Some((before, highest_before)) = previous.insert(&sample.server, (sample, highest))
+        else {
+            continue;
+        };
+        // A leader can commit and step down between two samples. What it knows much later is the work of another.
+        let has_just_led =
+            before.is_leader() && sample.at_us <= before.at_us + 2 * SAMPLES_EVERY_US;
+        if (sample.is_leader() || has_just_led) && sample.commit > highest_before {
+            // The commit came after the previous answer, even if the leader has heard from nobody since: it may have
+            // waited for its own disk.
+            let heard_us = sample.majority_heard_us().unwrap_or(before.at_us);
+            moments.push(heard_us.max(before.at_us));
+        }
+    }
+    moments
 }
 
 /// Returns whether the first samples after a `span` have a higher commitIndex than all before it.
@@ -173,8 +208,8 @@ fn working_moments(samples: &[Sample]) -> impl DoubleEndedIterator<Item = u64> {
     })
 }
 
-/// Cuts the spans to the `observed` period, and joins those that overlap or touch.
-pub(super) fn union_within(mut spans: Vec<Span>, observed: Span) -> Vec<Span> {
+/// Cuts the spans to the `observed` period, and joins those that overlap, or touch elsewhere than at one of the `breaks`.
+pub(super) fn union_within(mut spans: Vec<Span>, observed: Span, breaks: &[u64]) -> Vec<Span> {
     spans.sort_by_key(|span| span.from_us);
 
     let mut union: Vec<Span> = Vec::new();
@@ -183,6 +218,9 @@ pub(super) fn union_within(mut spans: Vec<Span>, observed: Span) -> Vec<Span> {
         let until_us = span.until_us.min(observed.until_us);
         match union.last_mut() {
             _ if from_us >= until_us => {}
+            Some(last) if from_us == last.until_us && breaks.contains(&from_us) => {
+                union.push(Span::new(from_us, until_us));
+            }
             Some(last) if from_us <= last.until_us => last.until_us = last.until_us.max(until_us),
             _ => union.push(Span::new(from_us, until_us)),
         }

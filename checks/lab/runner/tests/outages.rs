@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 
 use raftlab_common::random::Rng;
 use raftlab_runner::report::outages::Outage;
-use raftlab_runner::{Report, Verdict};
+use raftlab_runner::{Record, Report, Verdict};
+use raftlab_workload::operation::Operation;
 
 use crate::{built_in, judge, run};
 
@@ -301,38 +302,57 @@ fn a_leader_that_commits_between_two_samples_ends_an_outage() {
     }
 }
 
-#[test]
-fn an_outage_does_not_go_on_through_a_confirmed_write() {
+/// Returns a scenario in which clients write for a minute under `faults`, with this election `timeout`.
+fn writes_under(faults: &str, timeout: &str, seed: u64) -> String {
+    format!(
+        "up 3 --disk-io inline; seed {seed}; restart all --election-timeout {timeout}; expect leader within 20s; \
+         move-leader n1; load 4 clients reads 0:1 rate 20 timeout 15s; wait 1s; {faults}; wait 60s"
+    )
+}
+
+/// Checks that a `record` has outages, and that none of the `writes` is confirmed in the middle of one.
+fn assert_writes_end_outages(record: Record, writes: &[Operation], lines: &str) {
     // Samples place a commit only roughly.
     const MARGIN_US: u64 = 500_000;
 
+    let analysis = super::scene::report(record).analysis;
+    assert!(analysis.longest_outage_us() > 2 * MARGIN_US, "{lines}");
+    let confirmed = writes.iter().filter(|write| write.is_done());
+    for end_us in confirmed.filter_map(|write| write.end_us) {
+        let around = analysis.outages.iter().find(|Outage { span, .. }| {
+            span.from_us + MARGIN_US < end_us && end_us + MARGIN_US < span.until_us
+        });
+        assert_eq!(around, None, "{lines}: a write is confirmed at {end_us}");
+    }
+}
+
+#[test]
+fn a_commit_that_only_samples_show_ends_an_outage() {
     let all_slow =
         "slow-disk n1 100ms jitter 2s; slow-disk n2 100ms jitter 2s; slow-disk n3 100ms jitter 2s";
-    let cases = [
-        ("1s", all_slow),
-        ("5s", all_slow),
-        ("5s", "slow-disk n1 2500ms"),
-    ];
     for seed in 1..=10 {
-        for (timeout, faults) in cases {
-            let lines = format!(
-                "up 3 --disk-io inline; seed {seed}; restart all --election-timeout {timeout}; expect leader within 20s; \
-                 move-leader n1; load 4 clients reads 0:1 rate 20 timeout 15s; wait 1s; {faults}; wait 60s"
-            );
-            let Report {
-                record, analysis, ..
-            } = report(&lines);
-            assert!(analysis.longest_outage_us() > 2 * MARGIN_US, "{lines}");
-
-            let confirmed = record.history.iter().filter(|write| write.is_done());
-            for end_us in confirmed.filter_map(|write| write.end_us) {
-                let around = analysis.outages.iter().find(|Outage { span, .. }| {
-                    span.from_us + MARGIN_US < end_us && end_us + MARGIN_US < span.until_us
-                });
-                assert_eq!(around, None, "{lines}: a write is confirmed at {end_us}");
-            }
+        for (faults, timeout) in [
+            (all_slow, "1s"),
+            (all_slow, "5s"),
+            ("slow-disk n1 2500ms", "5s"),
+        ] {
+            let lines = writes_under(faults, timeout, seed);
+            let mut record = report(&lines).record;
+            let writes = std::mem::take(&mut record.history);
+            assert_writes_end_outages(record, &writes, &lines);
         }
     }
+}
+
+#[test]
+fn a_commit_that_only_clients_show_ends_an_outage() {
+    let lines = writes_under("slow-disk n1 2500ms", "5s", 1);
+    let mut record = report(&lines).record;
+    for sample in &mut record.monitoring.samples {
+        sample.commit = Some(0);
+    }
+    let writes = record.history.clone();
+    assert_writes_end_outages(record, &writes, &lines);
 }
 
 #[test]

@@ -10,6 +10,7 @@ use std::collections::BTreeMap;
 use raftlab_common::format::duration;
 use raftlab_monitoring::roles::{Leadership, leaderless};
 use raftlab_monitoring::{Sample, Span};
+use raftlab_workload::operation::Action;
 use serde::Serialize;
 
 use super::Analysis;
@@ -80,7 +81,7 @@ pub fn outages(record: &Record, analysis: &Analysis) -> Vec<Outage> {
     }
     let conditions = analysis.conditions(record);
     spans.extend(conditions.certain_outages(observed));
-    let commits = commit_moments(&record.monitoring.samples);
+    let commits = commit_moments(record);
     if record.setup.samples == Samples::All {
         spans.extend(without_evidence(record, analysis, observed, &commits));
     }
@@ -155,8 +156,22 @@ fn without_evidence(
         .collect()
 }
 
+/// Returns the times at which entries were committed, in order.
+fn commit_moments(record: &Record) -> Vec<u64> {
+    // Clients show this best, but there may be none. Samples can miss it: the status of a leader that waits for its disk
+    // is out of date.
+    let confirmed_writes = record
+        .history
+        .iter()
+        .filter(|operation| operation.is_done() && operation.action != Action::Get);
+    let mut moments: Vec<_> = confirmed_writes.filter_map(|write| write.end_us).collect();
+    moments.extend(sampled_commits(&record.monitoring.samples));
+    moments.sort_unstable();
+    moments
+}
+
 /// Returns about when a leader has committed entries that no server knew to be committed at its previous answer.
-fn commit_moments(samples: &[Sample]) -> Vec<u64> {
+fn sampled_commits(samples: &[Sample]) -> Vec<u64> {
     let mut highest = None;
     // For each server: its previous answer, and the highest commitIndex of all servers at that time.
     let mut previous = BTreeMap::new();
@@ -208,7 +223,8 @@ fn working_moments(samples: &[Sample]) -> impl DoubleEndedIterator<Item = u64> {
     })
 }
 
-/// Cuts the spans to the `observed` period, and joins those that overlap, or touch elsewhere than at one of the `breaks`.
+/// Cuts the spans to the `observed` period, and joins those that overlap or touch. Spans that touch at one of the
+/// sorted `breaks` stay apart.
 pub(super) fn union_within(mut spans: Vec<Span>, observed: Span, breaks: &[u64]) -> Vec<Span> {
     spans.sort_by_key(|span| span.from_us);
 
@@ -218,7 +234,7 @@ pub(super) fn union_within(mut spans: Vec<Span>, observed: Span, breaks: &[u64])
         let until_us = span.until_us.min(observed.until_us);
         match union.last_mut() {
             _ if from_us >= until_us => {}
-            Some(last) if from_us == last.until_us && breaks.contains(&from_us) => {
+            Some(last) if from_us == last.until_us && breaks.binary_search(&from_us).is_ok() => {
                 union.push(Span::new(from_us, until_us));
             }
             Some(last) if from_us <= last.until_us => last.until_us = last.until_us.max(until_us),

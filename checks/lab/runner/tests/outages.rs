@@ -356,6 +356,22 @@ fn a_commit_that_only_clients_show_ends_an_outage() {
 }
 
 #[test]
+fn a_healthy_majority_is_named_if_a_slow_leader_causes_one_short_outage_after_another() {
+    for seed in 1..=5 {
+        let lines = writes_under("slow-disk n1 2500ms", "5s", seed);
+        let Report {
+            record, analysis, ..
+        } = report(&lines);
+        let outages = analysis.outages.iter();
+        let told: Vec<_> = outages.map(|outage| outage.why(&record)).collect();
+        let naming = told
+            .iter()
+            .filter(|why| why.contains("n2 and n3 are a healthy majority, but n1 stays leader"));
+        assert_eq!(naming.count(), 1, "{lines}: {told:#?}");
+    }
+}
+
+#[test]
 fn what_a_former_leader_learns_later_does_not_split_an_outage() {
     let lines = "up 3; move-leader n1; load 2 clients reads 0:1 rate 20 values 2KB; wait 1s; \
                  link n1 n2 mtu 600; link n1 n3 mtu 600; wait 5s; kill n1; wait 4s; heal; start n1; wait 2s";

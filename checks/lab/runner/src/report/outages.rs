@@ -1,8 +1,9 @@
 //! Outages: the periods in which a client could not have written, whether or not one tried.
 //!
 //! A frozen server still calls itself leader. So a cluster counts as working only while there is evidence for it: a
-//! leader answers, hears from a majority, and commits what it has appended. Samples give that evidence only now and
-//! then. Elections and injected faults add the outages that are too short for them, or that an idle cluster hides.
+//! leader answers, hears from a majority, and commits what it has appended. Samples and confirmed writes give that
+//! evidence only now and then. Elections and injected faults add the outages that are too short for them, or that an
+//! idle cluster hides.
 //! A [gap](Record::gaps) in the observation is never part of an outage.
 
 use std::collections::BTreeMap;
@@ -15,6 +16,7 @@ use serde::Serialize;
 
 use super::Analysis;
 use super::causes::{Cause, UnusedMajority};
+use super::conditions::Conditions;
 use crate::record::{Record, Samples};
 use crate::recording::SAMPLES_EVERY_US;
 
@@ -26,7 +28,7 @@ pub struct Outage {
     pub span: Span,
     /// Its cause, if that is known.
     pub cause: Option<Cause>,
-    /// A majority that could have worked for much of it.
+    /// A majority that could have worked for much of it, or of the series of outages that it is in.
     pub unused_majority: Option<UnusedMajority>,
 }
 
@@ -86,8 +88,8 @@ pub fn outages(record: &Record, analysis: &Analysis) -> Vec<Outage> {
         spans.extend(without_evidence(record, analysis, observed, &commits));
     }
     // A commit ends an outage even if the next one begins at once.
-    let outages = union_within(spans, observed, &commits).into_iter();
-    outages
+    let spans = union_within(spans, observed, &commits).into_iter();
+    let mut outages: Vec<_> = spans
         .flat_map(|outage| record.observed_parts(outage))
         .map(|mut span| {
             // What has begun the outage is not what holds a healthy majority back later.
@@ -117,7 +119,38 @@ pub fn outages(record: &Record, analysis: &Analysis) -> Vec<Outage> {
                 unused_majority,
             }
         })
-        .collect()
+        .collect();
+
+    let follows_at_once = |earlier: &Outage, later: &Outage| {
+        later.span.from_us <= earlier.span.until_us + SAMPLES_EVERY_US
+    };
+    for series in outages.chunk_by_mut(follows_at_once) {
+        add_unused_majority(series, &conditions);
+    }
+    outages
+}
+
+/// Looks for a majority that stays unused during a `series` of outages, each of which is too short to show that. A slow
+/// leader causes such a series. The majority is added to the longest outage in its period.
+fn add_unused_majority(series: &mut [Outage], conditions: &Conditions<'_>) {
+    let [first, .., last] = &*series else {
+        return;
+    };
+    if series.iter().any(|outage| outage.unused_majority.is_some()) {
+        return;
+    }
+    let Some(unused) =
+        conditions.unused_majority(Span::new(first.span.from_us, last.span.until_us))
+    else {
+        return;
+    };
+
+    let within = series
+        .iter_mut()
+        .filter(|outage| outage.span.overlaps(unused.span));
+    if let Some(longest) = within.max_by_key(|outage| outage.span.us()) {
+        longest.unused_majority = Some(unused);
+    }
 }
 
 /// Returns the length up to which an outage may go unnoticed, in microseconds. Heartbeats and samples leave shorter
@@ -126,7 +159,8 @@ pub(crate) fn resolution_us(analysis: &Analysis) -> u64 {
     analysis.election_timeout_us.max(5 * SAMPLES_EVERY_US)
 }
 
-/// Returns the periods longer than the [resolution](resolution_us) in which no sample shows a working leader.
+/// Returns the periods longer than the [resolution](resolution_us) in which no sample shows a working leader, and
+/// that contain none of the `commits`.
 fn without_evidence(
     record: &Record,
     analysis: &Analysis,
@@ -182,7 +216,8 @@ fn sampled_commits(samples: &[Sample]) -> Vec<u64> {
         else {
             continue;
         };
-        // A leader can commit and step down between two samples. What it knows much later is the work of another.
+        // A leader can commit and step down between two samples. After a longer silence, it may only have learnt what
+        // its successor has committed.
         let has_just_led =
             before.is_leader() && sample.at_us <= before.at_us + 2 * SAMPLES_EVERY_US;
         if (sample.is_leader() || has_just_led) && sample.commit > highest_before {

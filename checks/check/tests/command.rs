@@ -393,6 +393,7 @@ fn a_search_in_term_order_can_be_resumed() {
         let world = ["run", "--max-commands=2", "-w", "json"];
         json(&check("ordered", &[&world[..], flags].concat()))["checks"][0].clone()
     };
+    let _ = fs::remove_dir_all(scratch("ordered").join("here"));
     let complete = run(&[]);
     assert_eq!(complete["reductions"]["term_order"], true);
     assert_eq!(
@@ -588,26 +589,6 @@ fn writing_the_gallery_needs_its_directory() {
     assert_eq!(
         steps(&dir.join("persist-vote.trace")),
         steps(TRACE.as_ref())
-    );
-    assert!(dir.join("README.md").is_file());
-}
-
-#[test]
-fn the_index_of_the_gallery_has_the_traces_of_earlier_commands() {
-    let dir = scratch("index/counterexamples/rules");
-    let edited = fs::read_to_string(TRACE)
-        .unwrap()
-        .replacen("seen in   ", "seen in   newer-", 1);
-    fs::write(dir.join("persist-vote.trace"), edited).unwrap();
-    fs::write(dir.join("README.md"), gallery::index(&[])).unwrap();
-    assert_eq!(
-        exit(&check("index", &["weaken", "one-vote-per-term", "--write"])),
-        0
-    );
-    assert!(
-        fs::read_to_string(dir.join("README.md"))
-            .unwrap()
-            .contains("[newer-")
     );
 }
 

@@ -8,6 +8,7 @@
 //! | [`control`] | the HTTP port through which other commands reach a run |
 //! | [`show`] | the live page, the story of the demo, and its screen in the terminal |
 //! | [`directory`] | the files of a run |
+//! | [`tidy`] | what happens to them when the run has ended |
 //! | [`limits`] | the memory and the disk space that a run may take |
 
 pub mod clock;
@@ -18,3 +19,4 @@ pub mod processes;
 mod secret;
 pub mod show;
 pub mod supervise;
+pub mod tidy;

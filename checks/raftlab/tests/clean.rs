@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use raftlab_terminal::written::MARK;
+use raftlab_terminal::written::{self, MARK};
 
 /// Returns the names in a directory, in order.
 fn names(dir: &Path) -> Vec<String> {
@@ -38,7 +38,7 @@ fn only_old_runs_are_deleted() {
         } else {
             "record.jsonl"
         };
-        fs::write(runs.join(name).join(file), r#"{"schema":"raftlab-run/2"}"#).unwrap();
+        written::write(&runs.join(name), file, "{}").unwrap();
         fs::write(runs.join(name).join(MARK), name).unwrap();
     }
 
@@ -125,4 +125,54 @@ fn the_newest_run_stays_and_so_does_each_with_a_file_of_the_user() {
     lab("clean");
     let kept: Vec<_> = made.iter().map(|run| run.exists()).collect();
     assert_eq!(kept, [true, false, false, true]);
+}
+
+#[test]
+fn a_run_stays_if_any_file_was_edited_or_added() {
+    let home = tempfile::TempDir::new().unwrap();
+    let lab = |arguments: &str| {
+        let mut lab = crate::lab();
+        let output = lab.current_dir(&home).args(arguments.split(' ')).output();
+        String::from_utf8(output.unwrap().stdout).unwrap()
+    };
+    fs::write(home.path().join("a.scenario"), "up 1\nput x 1\nwait 1s\n").unwrap();
+    lab("compare a.scenario --vs pre-vote=off");
+    let latest = raftlab_terminal::rundir::follow_latest(home.path().join("runs/latest"));
+    let run = fs::canonicalize(latest).unwrap();
+
+    for name in [
+        "index.html",
+        "a/index.html",
+        "a/report.json",
+        "a/record.jsonl",
+        "a/metrics.prom",
+        "a/n1.log",
+        "b/journals/n1-1.journal",
+        "b/n1.yaml",
+        "b/n1/notes.txt",
+        "b/n2.log",
+    ] {
+        let file = run.join(name);
+        let original = fs::read(&file).ok();
+        fs::create_dir_all(file.parent().unwrap()).unwrap();
+        fs::write(
+            &file,
+            [original.as_deref().unwrap_or_default(), b"\n"].concat(),
+        )
+        .unwrap();
+
+        let text = lab("clean --keep 0");
+        let base_name = name.rsplit('/').next().unwrap();
+        assert!(file.exists() && text.contains(base_name), "{name}: {text}");
+
+        match original {
+            Some(bytes) => fs::write(&file, bytes).unwrap(),
+            None => fs::remove_file(&file).unwrap(),
+        }
+    }
+
+    // A new report is raftlab's own, too.
+    lab("report runs/latest/a");
+    lab("clean --keep 0");
+    assert!(!run.exists());
 }

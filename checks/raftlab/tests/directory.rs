@@ -3,10 +3,11 @@
 use std::fs;
 
 use raftlab::live::directory::{self, PAGE, RECORD, REPORT};
-use raftlab::live::supervise;
+use raftlab::live::{supervise, tidy};
 use raftlab_common::exit;
 use raftlab_runner::{Report, Setup, Verdict};
 use raftlab_scenario::Scenario;
+use raftlab_terminal::written::{self, LIST, Written};
 use tempfile::TempDir;
 
 fn saved() -> (TempDir, Report) {
@@ -40,6 +41,7 @@ fn a_saved_run_has_the_same_report() {
     assert_eq!(
         names,
         [
+            LIST,
             PAGE,
             "journals",
             "metrics.prom",
@@ -131,7 +133,7 @@ fn a_kill_explains_no_other_journal_and_nothing_explains_a_missing_one() {
 #[test]
 fn a_trimmed_run_keeps_its_monitoring_and_cannot_be_judged_again() {
     let (dir, report) = saved();
-    directory::trim(dir.path(), &report.record).unwrap();
+    tidy::trim(dir.path(), &report.record).unwrap();
     assert_eq!(
         directory::load(dir.path()).unwrap().monitoring,
         report.record.monitoring
@@ -153,11 +155,45 @@ fn journals_that_are_large_together_are_compressed() {
     });
 
     let keeps_data = false;
-    directory::tidy(dir.path(), keeps_data);
+    tidy::save_space(dir.path(), keeps_data);
     for journal in journals {
         assert!(
             fs::metadata(&journal).unwrap().len() < bytes / 10,
             "{journal:?}"
         );
+    }
+}
+
+#[test]
+fn the_end_of_a_run_leaves_alone_what_the_user_has_put_there_in_the_meantime() {
+    let of_user = [
+        "journals/notes.txt",
+        "n1/founders.bak",
+        "n1/log/notes.tmp",
+        "n1/notes.txt",
+        "n7/notes.txt",
+    ];
+    let of_servers = ["n1/founders", "n1/log/log-0000000000000001", "n2/log/lock"];
+
+    for keeps_data in [true, false] {
+        let (dir, report) = saved();
+        let dir = dir.path();
+        for file in of_user.iter().chain(&of_servers).map(|name| dir.join(name)) {
+            fs::create_dir_all(file.parent().unwrap()).unwrap();
+            fs::write(file, "text").unwrap();
+        }
+
+        tidy::save_space(dir, keeps_data);
+        tidy::trim(dir, &report.record).unwrap();
+        tidy::list_files(dir).unwrap();
+
+        let mut unlisted = written::contents(dir);
+        unlisted.retain(|name| name != LIST && !Written::in_dir(dir).has(name));
+        assert_eq!(unlisted, of_user);
+        assert_eq!(
+            of_servers.map(|name| dir.join(name).exists()),
+            [keeps_data; 3]
+        );
+        assert_eq!(dir.join("n2").exists(), keeps_data);
     }
 }

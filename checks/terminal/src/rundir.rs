@@ -3,7 +3,7 @@
 
 use std::any::TypeId;
 use std::fs;
-use std::io::Write;
+use std::io::{ErrorKind, Write};
 use std::path::{Path, PathBuf};
 use std::time::UNIX_EPOCH;
 
@@ -11,7 +11,7 @@ use clap::Command;
 use clap::builder::{PathBufValueParser, TypedValueParser};
 use raftlab_common::{Failure, os, text};
 
-use crate::written::{self, LIST, MARK, PAGE, Written};
+use crate::written::{self, LIST, MARK, PAGE, REPORT, Written};
 
 /// Link to the newest run. Where links cannot be made, it is a file that contains their target.
 const LATEST: &str = "runs/latest";
@@ -27,7 +27,8 @@ impl RunDir {
     /// Creates the directory `given`. If that is `None`, creates `runs/<utc>-<command>-<process id>`, and links
     /// `runs/latest` to it.
     ///
-    /// Scripts look for some `outputs` by their names, so these files cannot be given others.
+    /// Scripts look for some `outputs` by their names, so these files cannot be given others. The outputs and the
+    /// reports of an earlier run are deleted now. Otherwise they would pass for those of this run, if it is killed.
     ///
     /// # Errors
     ///
@@ -41,10 +42,21 @@ impl RunDir {
         fs::create_dir_all(&dir).map_err(|error| Failure::at(&dir, &error))?;
 
         let written = Written::in_dir(&dir);
-        if let Some(name) = outputs.iter().find(|name| !written.is_free(name)) {
-            return Err(written::in_the_way(&dir.join(name), "choose another --dir"));
+        for name in outputs {
+            written.check_free(name)?;
         }
-        written.save().map_err(|error| Failure::at(&dir, &error))?;
+        for name in [REPORT, PAGE].iter().chain(outputs) {
+            if written.has(name) {
+                let path = dir.join(name);
+                match fs::remove_file(&path) {
+                    Err(error) if error.kind() != ErrorKind::NotFound => {
+                        return Err(Failure::at(&path, &error));
+                    }
+                    _ => {}
+                }
+            }
+        }
+        written::add(&dir, &[])?;
 
         if given.is_none()
             && let Some(name) = dir.file_name()
@@ -72,21 +84,7 @@ impl RunDir {
     ///
     /// Fails if a file cannot be written.
     pub fn write_together(&self, stem: &str, files: &[(&str, &str)]) -> Result<PathBuf, Failure> {
-        let written = Written::in_dir(&self.0);
-        let is_free = |stem: &String| {
-            let mut names = files
-                .iter()
-                .map(|(extension, _)| format!("{stem}.{extension}"));
-            names.all(|name| written.is_free(&name))
-        };
-        let stem = written::numbered(stem).find(is_free).unwrap_or_default();
-
-        for (extension, text) in files {
-            let name = format!("{stem}.{extension}");
-            written::write(&self.0, &name, text)
-                .map_err(|error| Failure::at(&self.0.join(name), &error))?;
-        }
-        Ok(self.0.join(format!("{stem}.{}", files[0].0)))
+        written::write_numbered(&self.0, stem, files)
     }
 
     /// Returns the path of the directory.
@@ -105,7 +103,6 @@ pub fn link_latest(to: &Path) {
         [LIST, MARK, "record.jsonl"]
             .iter()
             .any(|name| link.join(name).exists())
-            || written::looks_generated(&link.join(PAGE))
     };
     let is_own_link = link.is_symlink() && (!link.exists() || has_run());
     if is_own_link || target_in_file(link).is_some() {

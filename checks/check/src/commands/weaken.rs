@@ -19,9 +19,6 @@ use crate::report::text::hints_text;
 use crate::report::trial;
 use crate::run::TrialResult;
 
-/// Name of the gallery's index.
-const INDEX: &str = "README.md";
-
 /// Runs the trials of a plan, and shows what breaks. With a `gallery`, which is the repository's collection of one trace
 /// for each rule, saves the counterexamples there.
 pub(super) fn weaken(
@@ -115,33 +112,28 @@ fn check_gallery(dir: &Path) -> Result<(), Failure> {
             dir.display()
         )));
     }
-
-    // Only its index shows that a directory is a gallery, whose files are there to be replaced.
-    let index = text::read(&dir.join(INDEX)).unwrap_or_default();
-    let is_gallery = index.lines().next() == gallery::index(&[]).lines().next();
-    let traces = gallery::all().map(|entry| format!("{}.trace", entry.name));
-    let mut files = [INDEX.into()]
-        .into_iter()
-        .chain(traces)
-        .map(|name| dir.join(name));
-    match files.find(|file| !is_gallery && written::exists(file)) {
-        Some(file) => Err(written::in_the_way(&file, "choose another --gallery")),
-        None => Ok(()),
-    }
+    Ok(())
 }
 
-/// Writes traces into the directory of the gallery, and updates its index.
+/// Writes traces into the directory of the gallery. Fails before that if a file there has been changed in a way that this
+/// program does not know: the searches have followed its built-in copy.
 fn write_gallery(dir: &Path, traces: &[Trace]) -> Result<(), Failure> {
-    let mut all = traces.to_vec();
-    for entry in gallery::all() {
-        let path = dir.join(format!("{}.trace", entry.name));
-        if let Some(trace) = traces.iter().find(|trace| trace.name("rule") == entry.name) {
-            write(&path, &trace.to_string())?;
-        } else if path.exists() {
-            // An earlier command may have written this trace since the program was built.
-            let text = text::read_input(&path)?;
-            all.push(Trace::parse(&text).map_err(|error| Failure::in_file(&path, error))?);
+    let mut files = Vec::new();
+    for trace in traces {
+        let name = trace.name("rule");
+        let path = dir.join(format!("{name}.trace"));
+        let new = trace.to_string();
+
+        let known = [gallery::trace(name)?, &new];
+        let is_known = text::read(&path).is_ok_and(|saved| known.contains(&saved.as_str()));
+        if written::exists(&path) && !is_known {
+            return Err(Failure::data(format!(
+                "{} would be replaced, but it differs from the copy in this program: build the program again with \
+                 that file, or choose another --gallery",
+                path.display()
+            )));
         }
+        files.push((path, new));
     }
-    write(&dir.join(INDEX), &gallery::index(&all))
+    files.iter().try_for_each(|(path, text)| write(path, text))
 }

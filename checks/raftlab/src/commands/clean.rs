@@ -5,10 +5,10 @@ use std::path::Path;
 use clap::Args;
 use fs_err as fs;
 use raftlab_common::{Failure, exit, format, os, text};
-use raftlab_terminal::console::Console;
-use raftlab_terminal::written::MARK;
+use raftlab_terminal::console::{Console, fit};
+use raftlab_terminal::written::{MARK, Written};
 
-use crate::live::directory::{REPORT, entries, foreign_file, size};
+use crate::live::directory::{REPORT, entries, size};
 
 /// Arguments of `raftlab clean`.
 #[derive(Clone, Debug, Args)]
@@ -22,7 +22,7 @@ pub struct CleanArgs {
 }
 
 /// Deletes all runs in `runs/` except the newest ones. Runs that have not ended stay, and so do directories that a person
-/// has named with `--dir`, or has put a file into.
+/// has named with `--dir`, or in which a file may be the user's.
 pub fn clean(args: &CleanArgs, console: &Console) -> Result<u8, Failure> {
     let paths = entries(Path::new("runs")).map(|entry| entry.path());
     let mut runs: Vec<_> = paths
@@ -31,17 +31,15 @@ pub fn clean(args: &CleanArgs, console: &Console) -> Result<u8, Failure> {
     runs.sort_by_cached_key(|run| age(run));
     runs.truncate(runs.len().saturating_sub(args.keep));
     runs.retain(|run| has_ended(run));
+    let old_runs = runs.len();
     runs.retain(|run| {
-        let foreign = foreign_file(run);
-        if let Some(file) = &foreign {
-            console.print(&format!(
-                "{:>9}  {}: raftlab has not written {}\n",
-                "kept",
-                run.display(),
-                file.strip_prefix(run).unwrap_or(file).display()
-            ));
-        }
-        foreign.is_none()
+        let Some((file, why)) = Written::in_dir(run).users_file() else {
+            return true;
+        };
+        let file = file.strip_prefix(run).unwrap_or(&file).display();
+        let line = format!("{:>9}  {}  {file} {why}\n", "kept", run.display());
+        console.print(&fit(&line));
+        false
     });
 
     let mut total = 0;
@@ -65,6 +63,13 @@ pub fn clean(args: &CleanArgs, console: &Console) -> Result<u8, Failure> {
         "{count} {noun} {outcome}, {}\n",
         format::size(total)
     ));
+    if count < old_runs {
+        console.note(
+            "raftlab deletes only files that it has listed as its own, and that are unchanged. A run that was killed, or \
+             that 0.8.0 or an earlier version has made, may lack that list. If you no longer need a run that was kept, \
+             delete it yourself.",
+        );
+    }
     Ok(exit::OK)
 }
 

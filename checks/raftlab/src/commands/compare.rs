@@ -7,8 +7,8 @@ use std::sync::atomic::Ordering;
 use clap::Args;
 use raftlab_common::{Failure, exit};
 use raftlab_runner::{Report, Verdict};
-use raftlab_terminal::Common;
 use raftlab_terminal::console::{Console, columns, rerun, wrap_words};
+use raftlab_terminal::{Common, written};
 use raftlab_viewer::overview::{self, Comparison, Part};
 
 use self::figures::{capitalized, figures};
@@ -69,15 +69,13 @@ pub fn compare(args: &CompareArgs, common: &Common, console: &Console) -> Result
 
     let interrupted = supervise::interrupted();
     let run = |start: Start, variant: &Variant, subdir: &str| {
-        let report = start.run_in(&dir.join(subdir))?;
+        let report = start.run_in(&dir, subdir)?;
         if interrupted.load(Ordering::Relaxed) {
             return Err(Failure {
                 exit: exit::INCOMPLETE,
                 message: "interrupted: there is nothing to compare".into(),
             });
         }
-        // To save disk space, delete the long recordings of a large run that has passed.
-        start.trim(&dir.join(subdir), &report);
         Ok(Side::new(report, variant, is_same_scenario))
     };
     let a = run(first_run, &args.variant, "a")?;
@@ -102,8 +100,7 @@ pub fn compare(args: &CompareArgs, common: &Common, console: &Console) -> Result
         ..Part::default()
     };
     let parts = [a.part("a"), b.part("b"), in_figures];
-    let page = dir.join(PAGE);
-    fs_err::write(&page, overview::page(&title, &[conclusion], &parts))?;
+    let page = written::write(&dir, PAGE, &overview::page(&title, &[conclusion], &parts))?;
 
     console.print(&format!("page    {}\n", page.display()));
     console.print(&rerun(&args.command_line(seed)));

@@ -9,7 +9,7 @@ use raftlab_terminal::console::Console;
 #[derive(Clone, Debug, Args)]
 pub struct DrillArgs {
     /// Number of the incident. Leave it out for your first unsolved one
-    number: Option<u64>,
+    pub(super) number: Option<u64>,
 }
 
 /// Opens a simulated incident in the browser, and serves it until Ctrl-C.

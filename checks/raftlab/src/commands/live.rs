@@ -181,7 +181,7 @@ fn run_with_page(
     if let Some(show) = shown.get() {
         show.let_page_finish();
     }
-    report.inspect(|report| start.trim(dir, report))
+    report
 }
 
 /// Prints the result of a run that a person has watched, and returns its exit code.

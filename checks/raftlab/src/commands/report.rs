@@ -1,12 +1,14 @@
 //! `raftlab report`: checks a run again, and rewrites its report.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::Args;
 use raftlab_common::Failure;
 use raftlab_judge::journals::{self, FindingKind, IncarnationId, Journals, Options};
 use raftlab_replica::telemetry::journal;
+use raftlab_runner::Report;
 use raftlab_terminal::console::{Console, fit, wrap_words};
+use raftlab_terminal::written::{self, Written};
 
 use super::start::{is_good, print_verdict};
 use crate::live::directory::{self, PAGE};
@@ -44,7 +46,7 @@ pub fn report(
     }
 
     let report = directory::judge(&dir)?;
-    directory::save_report(&dir, &report)?;
+    let saved = save(&dir, &report)?;
 
     if !is_good(&report) {
         // The report is long, so print the problem first, where it cannot be overlooked.
@@ -53,16 +55,31 @@ pub fn report(
             wrap_words(&report.verdict.headline, 2)
         ));
     }
-    console.print(&fit(&format!(
-        "{}\nreport  {}\n",
-        report.text(),
-        dir.join(PAGE).display()
-    )));
+    console.print(&fit(&format!("{}\n{saved}", report.text())));
     Ok(print_verdict(
         report.verdict.verdict,
         &report.verdict.summary(),
         console,
     ))
+}
+
+/// Saves a report, and returns the lines that say where. A file of the user stays, and the new one gets a number.
+fn save(dir: &Path, report: &Report) -> Result<String, Failure> {
+    let mut lines = Vec::new();
+    for (name, text) in directory::report_files(report) {
+        let (stem, extension) = name.split_once('.').unwrap_or_default();
+        let path = written::write_numbered(dir, stem, &[(extension, &text)])?;
+
+        let is_renamed = !path.ends_with(name);
+        if is_renamed {
+            let why = Written::in_dir(dir).why_kept(name);
+            lines.push(format!("kept    {name}, which {why}\n"));
+        }
+        if is_renamed || name == PAGE {
+            lines.push(format!("report  {}\n", path.display()));
+        }
+    }
+    Ok(lines.concat())
 }
 
 /// Checks the journals of servers that were started by hand. Returns the exit code.

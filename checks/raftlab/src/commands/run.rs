@@ -10,8 +10,8 @@ use raftlab_common::{Failure, exit};
 use raftlab_runner::simulated::spec::WITHOUT;
 use raftlab_runner::{Setup, Verdict};
 use raftlab_scenario::{Command, Scenario};
-use raftlab_terminal::Common;
 use raftlab_terminal::console::{Console, fit, wrap_words};
+use raftlab_terminal::{Common, written};
 use raftlab_viewer::overview::{self, Part};
 use rayon::prelude::*;
 
@@ -30,7 +30,7 @@ const MEASURING: [&str; 2] = ["failover", "reads"];
 #[command(after_long_help = super::help::lines())]
 pub struct RunArgs {
     /// A scenario file, the name of a built-in scenario, or `all` to run every built-in one. Leave it out to list them
-    scenario: Option<String>,
+    pub(super) scenario: Option<String>,
     #[command(flatten)]
     variant: Variant,
     /// With `all`, the number of scenarios to run at the same time [default: one per processor in the simulator, 4 on
@@ -59,9 +59,17 @@ pub struct Variant {
 pub fn run(args: &RunArgs, common: &Common, console: &Console) -> Result<u8, Failure> {
     match args.scenario.as_deref() {
         Some("all") => all(args, common, console),
+        _ if args.jobs.is_some() => Err(Failure::usage(
+            "--jobs has an effect only in `raftlab run all`: remove it",
+        )),
         Some(name) => {
             let start = args.variant.named(name, common.seed)?;
             start.with(&args.options).run(common, console)
+        }
+        None if args.variant != Variant::default() || args.options != RunOptions::default() => {
+            Err(Failure::usage(
+                "these options need a scenario: name one, or remove them to list the scenarios",
+            ))
         }
         None => {
             for (name, _) in SCENARIOS {
@@ -113,11 +121,8 @@ fn all(args: &RunArgs, common: &Common, console: &Console) -> Result<u8, Failure
     parts.extend(alone.iter().filter_map(run));
 
     let intro = "Each scenario breaks a cluster in one way. Open its story to see every step with its reason.";
-    let page = parent.join(PAGE);
-    fs_err::write(
-        &page,
-        overview::page("All scenarios", &[intro.into()], &parts),
-    )?;
+    let overview = overview::page("All scenarios", &[intro.into()], &parts);
+    let page = written::write(&parent, PAGE, &overview)?;
     console.print(&format!("page    {}\n", page.display()));
 
     let verdicts = parts.iter().filter_map(|part| part.verdict);
@@ -146,16 +151,11 @@ fn run_one_of_all(
     }
 
     // An interruption or an error becomes this scenario's verdict, so that every scenario still gets its line.
-    let dir = parent.join(name);
     let (verdict, summary) = if interrupted.load(Ordering::Relaxed) {
         (Verdict::Incomplete, "not run: interrupted".into())
     } else {
-        match start.run_in(&dir) {
-            Ok(report) => {
-                // To save disk space, delete the long recordings of a large run that has passed.
-                start.trim(&dir, &report);
-                (report.verdict.verdict, report.verdict.summary())
-            }
+        match start.run_in(parent, name) {
+            Ok(report) => (report.verdict.verdict, report.verdict.summary()),
             Err(failure) => (Verdict::Error, failure.message),
         }
     };

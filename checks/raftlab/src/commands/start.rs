@@ -17,12 +17,13 @@ use raftlab_terminal::console::{
     Console, fit, for_terminal, known_width, rerun, text_width, wrap_paragraphs, wrap_words,
 };
 use raftlab_terminal::rundir::{self, RunDir};
-use raftlab_terminal::{Common, WriteOut};
+use raftlab_terminal::{Common, WriteOut, written};
 
 use crate::live::directory::{self, PAGE};
 use crate::live::processes::etcd::{Etcd, flags};
 use crate::live::processes::{Launcher, Live, hashicorp::Hashicorp, udp::Udp};
 use crate::live::supervise::{self, Drive};
+use crate::live::tidy;
 
 /// Size in bytes above which the recordings of a passed run are deleted.
 const RUN_BYTES_MAX: u64 = 20_000_000;
@@ -45,7 +46,7 @@ pub enum BackendKind {
 }
 
 /// Options that `up`, `run` and `random` share.
-#[derive(Clone, Debug, Default, Args)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Args)]
 pub struct RunOptions {
     /// Do not record the servers' inputs in journals. This saves disk space, but the run cannot be replayed and checked
     #[arg(long, hide_short_help = true)]
@@ -246,8 +247,6 @@ impl Start {
 
         let report =
             self.carry_out(&dir, transcript_printer(print_detail), supervise::playing())?;
-        // To save disk space, delete the long recordings of a large run that has passed.
-        self.trim(&dir, &report);
 
         if common.write_out == WriteOut::Json {
             console.print(&report.json());
@@ -279,11 +278,14 @@ impl Start {
         Ok(exit)
     }
 
-    /// Carries out the run without output, as a part of a larger command. Its files go to `dir`, which is created.
-    pub(super) fn run_in(&self, dir: &Path) -> Result<Report, Failure> {
+    /// Carries out the run without output, as a part of a larger command. Its files go to a new directory with this
+    /// `name`, in the `parent` directory of that command.
+    pub(super) fn run_in(&self, parent: &Path, name: &str) -> Result<Report, Failure> {
         self.check()?;
-        fs_err::create_dir_all(dir)?;
-        self.carry_out(dir, Box::new(|_| {}), supervise::playing())
+        let dir = parent.join(name);
+        fs_err::create_dir(&dir)?;
+        written::add(parent, &[name.into()])?;
+        self.carry_out(&dir, Box::new(|_| {}), supervise::playing())
     }
 
     /// Carries out the run in `dir`, and tidies the directory afterwards. `listener` gets each entry of the record as
@@ -301,18 +303,23 @@ impl Start {
 
         // The servers' data is evidence if anything went wrong.
         let went_well = result.as_ref().is_ok_and(is_good);
-        directory::tidy(dir, self.keeps_data || !went_well);
+        tidy::save_space(dir, self.keeps_data || !went_well);
+        if let Ok(report) = &result {
+            self.trim(dir, report);
+        }
+        // An error is ignored, because its only consequence is that `raftlab clean` keeps the run.
+        let _ = tidy::list_files(dir);
         result
     }
 
     /// Deletes the long recordings of a run that has passed and is large.
-    pub(super) fn trim(&self, dir: &Path, report: &Report) {
+    fn trim(&self, dir: &Path, report: &Report) {
         if !self.keeps_data
             && report.verdict.verdict == Verdict::Passed
             && directory::size(dir) > RUN_BYTES_MAX
         {
             // An error is ignored, because its only consequence is that the files take more disk space.
-            let _ = directory::trim(dir, &report.record);
+            let _ = tidy::trim(dir, &report.record);
         }
     }
 }

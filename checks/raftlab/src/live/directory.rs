@@ -7,9 +7,10 @@
 //! | `n1.log`, … | the servers' logs |
 //! | `metrics.prom` | the last metrics of all servers |
 //! | `report.json`, `index.html` | the [`Report`], for programs and for people |
+//! | `.raftlab-files` | the [list](written) that tells these files from those of the user |
 
 use std::io::{self, BufWriter, Write};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 
 use fs_err::{self as fs, DirEntry, File};
@@ -18,20 +19,14 @@ use raftlab_common::untrusted::printable;
 use raftlab_common::{Failure, Verdict, exit, os, text};
 use raftlab_judge::journals;
 use raftlab_monitoring::metrics;
-use raftlab_replica::network::peers::server_name;
 use raftlab_replica::telemetry::event::Event;
-use raftlab_replica::telemetry::journal;
 use raftlab_runner::record::disk_log::Logs;
 use raftlab_runner::record::{Entry, Fact};
 use raftlab_runner::report::Replay;
 use raftlab_runner::{Journals, Record, Report, Run};
-use raftlab_terminal::written::{self, LIST, MARK, Written};
+use raftlab_terminal::written;
 pub use raftlab_terminal::written::{PAGE, REPORT};
-use rayon::prelude::*;
 use serde_json::{Value, json};
-
-use crate::live::processes::udp::KEY;
-use crate::live::{control, show};
 
 /// File with the record of a run.
 pub const RECORD: &str = "record.jsonl";
@@ -41,9 +36,6 @@ pub const JOURNALS: &str = "journals";
 
 /// File with the last metrics of all servers.
 const METRICS: &str = "metrics.prom";
-
-/// Total size of a run's journals in bytes above which they are compressed.
-const JOURNAL_BYTES_MAX: u64 = 4_000_000;
 
 /// The file of a record. All clones append to it.
 #[derive(Clone, Debug)]
@@ -122,50 +114,6 @@ pub fn size(dir: &Path) -> u64 {
 /// Returns whether this is the directory of one run.
 pub(crate) fn is_run(dir: &Path) -> bool {
     dir.join(RECORD).exists()
-}
-
-/// Returns a file in the directory of a command that raftlab has not written, if there is one. The data directory of a
-/// server counts as written, with all that it contains.
-pub fn foreign_file(dir: &Path) -> Option<PathBuf> {
-    const OF_A_RUN: [&str; 7] = [
-        LIST,
-        MARK,
-        RECORD,
-        METRICS,
-        KEY,
-        control::FILE,
-        show::page::SHORTCUT,
-    ];
-    const OF_A_SERVER: [&str; 5] = ["", "log", "yaml", "strace", "copy"];
-
-    let written = Written::in_dir(dir);
-    entries(dir).find_map(|entry| {
-        let path = entry.path();
-        let name = entry.file_name().to_string_lossy().into_owned();
-        let (stem, extension) = name.split_once('.').unwrap_or((&name, ""));
-        let is_own = match name.as_str() {
-            JOURNALS => {
-                return entries(&path)
-                    .map(|file| file.path())
-                    .find(|file| !is_journal(file));
-            }
-            // `run all` and `compare` have a run in each subdirectory.
-            _ if is_run(&path) && !path.join(LIST).exists() && !path.join(MARK).exists() => {
-                return foreign_file(&path);
-            }
-            REPORT | PAGE => written::looks_generated(&path),
-            _ if server_name(stem).is_ok() => OF_A_SERVER.contains(&extension),
-            _ => OF_A_RUN.contains(&name.as_str()) || written.has(&name),
-        };
-        (!is_own).then_some(path)
-    })
-}
-
-/// Returns whether a file has the name of a journal, or that of the writes of another system's server.
-fn is_journal(file: &Path) -> bool {
-    let name = file.file_name().unwrap_or_default().to_string_lossy();
-    let server = name.strip_suffix(".jsonl");
-    journal::named(&name).is_some() || server.is_some_and(|server| server_name(server).is_ok())
 }
 
 /// Reads the record of a run. It may still be running, or have been aborted.
@@ -320,7 +268,7 @@ pub fn judge(dir: &Path) -> Result<Report, Failure> {
 /// If a file cannot be written.
 pub fn save(dir: &Path, run: &Run) -> Result<(), Failure> {
     let record = &run.record;
-    fs::write(dir.join(METRICS), metrics::together(&run.metrics))?;
+    written::write(dir, METRICS, &metrics::together(&run.metrics))?;
     // Real servers have written their logs themselves.
     if !record.setup.is_simulated() {
         return Ok(());
@@ -328,7 +276,7 @@ pub fn save(dir: &Path, run: &Run) -> Result<(), Failure> {
 
     for server in record.server_names() {
         let log = simulated_log(record, &server);
-        fs::write(dir.join(format!("{server}.log")), log)?;
+        written::write(dir, &format!("{server}.log"), &log)?;
     }
     Ok(())
 }
@@ -350,123 +298,11 @@ fn simulated_log(record: &Record, server: &str) -> String {
         .collect()
 }
 
-/// Writes `report.json` and `index.html`.
-///
-/// # Errors
-///
-/// If a file cannot be written, or if a file of the user has one of these names.
-pub(crate) fn save_report(dir: &Path, report: &Report) -> Result<(), Failure> {
-    let has_own_report = written::has_schema(&dir.join(REPORT), &["raftlab-run/"]);
-    for (name, is_own) in [
-        (REPORT, has_own_report),
-        (PAGE, written::looks_generated(&dir.join(PAGE))),
-    ] {
-        if !is_own && written::exists(&dir.join(name)) {
-            return Err(written::in_the_way(
-                &dir.join(name),
-                "move the run to a directory of its own",
-            ));
-        }
-    }
-
-    // Remove the old files first, for two reasons. If this function is interrupted, no outdated verdict is left behind.
-    // And if the directory comes from another person, a symbolic link in it cannot redirect the writes.
-    for name in [REPORT, PAGE] {
-        let _ = fs::remove_file(dir.join(name));
-    }
-
+/// Returns the files of a report, with their names. Programs wait for the last one.
+pub(crate) fn report_files(report: &Report) -> [(&'static str, String); 2] {
     let page = raftlab_viewer::page(&report.stream());
-    fs::write(dir.join(PAGE), printable(&page))?;
-    Ok(fs::write(dir.join(REPORT), printable(&report.json()))?)
-}
-
-/// Deletes the journals of a run that was checked, and the history in its record.
-///
-/// # Errors
-///
-/// If the record cannot be written.
-pub fn trim(dir: &Path, record: &Record) -> Result<(), Failure> {
-    let _ = fs::remove_dir_all(dir.join(JOURNALS));
-
-    let file = RecordFile::create(dir)?;
-    for mut entry in record.entries() {
-        match &mut entry.fact {
-            Fact::Operation(_) => continue,
-            // Otherwise `load` would report the operations as missing.
-            Fact::End { operations, .. } => *operations = 0,
-            _ => {}
-        }
-        file.append(&entry);
-    }
-    file.append(&Entry {
-        at_us: record.end_us,
-        fact: Fact::Trimmed,
-    });
-    file.check()
-}
-
-/// Saves space in the directory of a finished run: compresses long journals, and deletes the servers' data directories.
-/// If `keeps_data`, those directories stay, and only the space that their logs have reserved but not used is freed.
-///
-/// Errors are ignored, because their only consequence is that the files take more space.
-pub fn tidy(dir: &Path, keeps_data: bool) {
-    compress_journals(&dir.join(JOURNALS));
-
-    for entry in entries(dir) {
-        let is_data_dir = server_name(&entry.file_name().to_string_lossy()).is_ok();
-        if !is_data_dir {
-            continue;
-        }
-        if keeps_data {
-            let _ = free_zeros(&entry.path());
-        } else {
-            let _ = fs::remove_dir_all(entry.path());
-        }
-    }
-}
-
-/// Compresses the journals, if they are large together.
-fn compress_journals(dir: &Path) {
-    let mut paths = Vec::new();
-    let mut total_bytes = 0;
-    for file in entries(dir) {
-        let is_journal = file
-            .file_name()
-            .to_string_lossy()
-            .ends_with(journal::SUFFIX);
-        if is_journal && let Ok(metadata) = file.metadata() {
-            paths.push(file.path());
-            total_bytes += metadata.len();
-        }
-    }
-
-    if total_bytes > JOURNAL_BYTES_MAX {
-        paths
-            .par_iter()
-            .for_each(|path| _ = journal::compress(path));
-    }
-}
-
-/// Turns the zeros at the end of each file into a hole, which needs no space, and deletes spare segments. The logs
-/// stay the same.
-fn free_zeros(path: &Path) -> io::Result<()> {
-    if path.is_dir() {
-        return fs::read_dir(path)?.try_for_each(|entry| free_zeros(&entry?.path()));
-    }
-    if path.extension().is_some_and(|extension| extension == "tmp") {
-        return fs::remove_file(path);
-    }
-
-    let bytes = fs::read(path)?;
-    // Compare whole blocks with zeros: etcd reserves 128 MB, which is too much to look at byte by byte.
-    let zeros = [0; 4096];
-    let last_used_block = bytes
-        .chunks(zeros.len())
-        .rposition(|block| block != &zeros[..block.len()]);
-    let used_bytes = last_used_block.map_or(0, |index| (index + 1) * zeros.len());
-
-    // Cut the zeros off, and extend the file to its old length again. The file system makes the new part a hole.
-    let file = File::options().write(true).open(path)?;
-    file.set_len(used_bytes as u64)?;
-    file.set_len(bytes.len() as u64)
+    [
+        (PAGE, printable(&page)),
+        (REPORT, printable(&report.json())),
+    ]
 }

@@ -35,16 +35,23 @@ pub(crate) async fn await_limit(run: &Recording, dir: &Path) -> String {
     }
 }
 
-/// Sets `cancel` and records why, if the simulation in `dir` comes near one of its limits before it `has_ended`.
+/// Sets `cancel` and records why, if the simulation in `dir` comes near one of its limits before it `has_ended`, or if
+/// the program `is_interrupted`.
 pub(crate) fn watch_simulation(
     run: &Recording,
     dir: &Path,
     has_ended: &Receiver<()>,
+    is_interrupted: &AtomicBool,
     cancel: &AtomicBool,
 ) {
     while has_ended.recv_timeout(MEASURES_EVERY) == Err(RecvTimeoutError::Timeout) {
-        // The replay takes the memory that the simulated servers leave.
-        if let Some(limit) = reached(run, dir, 0) {
+        let limit = if is_interrupted.load(Ordering::Relaxed) {
+            Some("The run was interrupted.".into())
+        } else {
+            // The replay takes the memory that the simulated servers leave.
+            reached(run, dir, 0)
+        };
+        if let Some(limit) = limit {
             run.add(Fact::Limit(limit));
             return cancel.store(true, Ordering::Relaxed);
         }

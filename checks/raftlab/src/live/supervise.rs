@@ -17,6 +17,7 @@ use raftlab_runner::recording::{Listener, PULSE_EVERY, Recording, SAMPLES_EVERY_
 use raftlab_runner::report::outages::last_worked_us;
 use raftlab_runner::simulated::{Inputs, Limits, cluster_with, play_through};
 use raftlab_runner::{Report, Run, Setup};
+use raftlab_terminal::written;
 use tokio::runtime::Builder;
 use tokio::sync::{mpsc, watch};
 
@@ -34,11 +35,13 @@ const INTERRUPTED: i32 = 130;
 /// True after the first Ctrl-C or SIGTERM.
 static WAS_INTERRUPTED: AtomicBool = AtomicBool::new(false);
 
-/// Announces each Ctrl-C and SIGTERM. From its first use on, they no longer end the program.
+/// Announces the first Ctrl-C or SIGTERM. From its first use on, only the second one ends the program.
 static INTERRUPTS: LazyLock<watch::Sender<()>> = LazyLock::new(|| {
     // Without a handler, they kill this program. Its servers exit when their stdin closes.
     let _ = os::on_interrupt(|_| {
-        WAS_INTERRUPTED.store(true, Ordering::Relaxed);
+        if WAS_INTERRUPTED.swap(true, Ordering::Relaxed) {
+            std::process::exit(INTERRUPTED);
+        }
         INTERRUPTS.send_replace(());
     });
     watch::Sender::new(())
@@ -71,7 +74,9 @@ pub fn simulate(dir: &Path, setup: Setup, listener: Listener) -> Result<Report, 
     let run = std::thread::scope(|scope| {
         // The watcher ends when the sender is dropped.
         let (_is_playing, has_ended) = std::sync::mpsc::channel();
-        scope.spawn(move || limits::watch_simulation(recording, dir, &has_ended, &cancel));
+        scope.spawn(move || {
+            limits::watch_simulation(recording, dir, &has_ended, &WAS_INTERRUPTED, &cancel);
+        });
         play_through(&cluster)
     })?;
 
@@ -240,7 +245,9 @@ fn conclude(dir: &Path, file: &RecordFile, run: Run) -> Result<Report, Failure> 
     file.check()?;
     directory::save(dir, &run)?;
     let report = Report::new(run.record, &run.journals);
-    directory::save_report(dir, &report)?;
+    for (name, text) in directory::report_files(&report) {
+        written::write(dir, name, &text)?;
+    }
     Ok(report)
 }
 

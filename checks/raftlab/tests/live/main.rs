@@ -24,6 +24,7 @@ use std::time::Duration;
 use raftlab::live::directory;
 use raftlab_runner::Record;
 use raftlab_runner::record::fault_windows::{FaultKind, fault_windows};
+use raftlab_terminal::written::Written;
 use serde_json::Value;
 use support::{FAST, Lab, all_output, fresh_dir, is_running, lab, wait_until};
 
@@ -99,6 +100,8 @@ fn a_cluster_recovers_from_faults_and_leaves_a_complete_run() {
         "a server is still running after `raftlab down`"
     );
     assert!(!cluster.dir.join("control.json").exists());
+    // The lab knows every file that its servers write, so it has deleted or listed them all.
+    assert_eq!(Written::in_dir(&cluster.dir).users_file(), None);
 
     for name in ["metrics.prom", "index.html", "report.json"] {
         assert!(

@@ -254,8 +254,9 @@ impl System for Etcd {
         config.extend(flags::translate(&processes.flags.lock(), &processes.system.help).settings);
 
         // JSON is valid YAML, so etcd can read the settings as they are printed here.
-        let path = processes.dir.join(format!("{name}.yaml"));
-        fs::write(&path, format!("{:#}\n", Value::Object(config)))?;
+        let text = format!("{:#}\n", Value::Object(config));
+        let path =
+            raftlab_terminal::written::write(&processes.dir, &format!("{name}.yaml"), &text)?;
         // Start etcd through a wrapper that makes it end when this process does.
         let mut arguments = parent_death::arguments(&processes.system.program);
         arguments.extend(["--config-file".into(), path.display().to_string()]);

@@ -8,8 +8,9 @@ use raftlab_check::cli::Cli;
 use raftlab_check::plan::{Job, Plan, WorldJob};
 use raftlab_check::request::{Environment, Request};
 use raftlab_common::random::Rng;
+use raftlab_core::ReadMode;
 use raftlab_engine::{Mode, Reductions};
-use raftlab_guided::{Aim, DEFAULT_BUDGET};
+use raftlab_guided::{Aim, DEFAULT_BUDGET, drawn_worlds};
 
 /// Values for options that list none. Each option refuses most of them.
 #[rustfmt::skip]
@@ -302,4 +303,38 @@ fn an_offer_allows_all_that_was_broken_except_a_stuck_cluster() {
         plan.allowing_all(true).unwrap().to_string(),
         "check --allow timers-are-started --allow one-vote-per-term --allow a-leader-was-elected"
     );
+}
+
+#[test]
+fn the_search_that_an_allowance_adds_obeys_the_budget() {
+    let plan = plan("check run --max-commands 0 --allow one-vote-per-term --budget 1");
+    let Some(Job::Guided(job)) = plan.jobs.last() else {
+        panic!("a guided search at the end");
+    };
+    assert_eq!(job.search.budget, DEFAULT_BUDGET / 100);
+}
+
+#[test]
+fn worlds_with_given_leases_still_restart_with_other_settings() {
+    let modes_after_restart = |flags: &str| -> Vec<ReadMode> {
+        let [Job::Guided(job)] = &plan(&format!("check run --random {flags}")).jobs[..] else {
+            panic!("one guided search");
+        };
+        let drawn = drawn_worlds(0).take(2000);
+        let worlds = drawn.filter_map(|world| job.search.given.applied_to(&world));
+        worlds.filter_map(|world| world.restart_reads).collect()
+    };
+
+    let modes = modes_after_restart("--read-mode lease");
+    assert!(modes.contains(&ReadMode::Index));
+    assert!(modes.iter().any(|mode| matches!(mode, ReadMode::Lease(_))));
+
+    // The given length of a promise also holds after a restart.
+    let modes = modes_after_restart("--lease-promise 3");
+    assert!(modes.contains(&ReadMode::Index));
+    let is_other_lease =
+        |mode: &ReadMode| matches!(mode, ReadMode::Lease(lease) if lease.promise.0 != 3);
+    assert!(!modes.iter().any(is_other_lease));
+
+    assert_eq!(modes_after_restart("--read-mode index"), []);
 }

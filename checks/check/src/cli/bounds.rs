@@ -130,6 +130,8 @@ pub struct FeatureArgs {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Args)]
 pub struct ReadArgs {
     /// Method that leaders use to avoid stale reads (dissertation 6.4) [default: index]
+    ///
+    /// With `lease`, a random search also draws worlds in which servers restart with another method or another lease.
     #[arg(long = "read-mode", value_parser = one_of(READS), value_name = "HOW", hide_short_help = true)]
     pub reads: Option<ReadMode>,
     /// Client reads [default: 0]

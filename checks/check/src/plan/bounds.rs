@@ -98,7 +98,8 @@ impl BoundsArgs {
             start.initial_voters = None;
         }
 
-        let bounds = self.over(&start).ok()?;
+        let mut bounds = self.over(&start).ok()?;
+        bounds.restart_reads = self.reads.mode_after_restart(&bounds);
         self.ineffective(&bounds).is_none().then_some(bounds)
     }
 
@@ -150,11 +151,8 @@ impl BoundsArgs {
 }
 
 impl ReadArgs {
-    /// Makes the leases of a `drawn` world safe for the given skew. A given read mode or lease also applies after a restart.
+    /// Makes the leases of a `drawn` world safe for the given skew.
     fn adapt_leases(self, drawn: &mut Bounds) {
-        if self.reads.is_some() || self.lease_promise.is_some() || self.lease_drift.is_some() {
-            drawn.restart_reads = None;
-        }
         let Some(skew) = self.max_skew else {
             return;
         };
@@ -215,12 +213,30 @@ impl ReadArgs {
             drift: Span(drift),
         });
         match self.reads.unwrap_or(bounds.features.reads) {
-            ReadMode::Lease(_) => ReadMode::Lease(Lease {
-                promise: self.lease_promise.map_or(lease.promise, Span),
-                drift: self.lease_drift.map_or(lease.drift, Span),
-            }),
+            ReadMode::Lease(_) => self.with_given_times(lease),
             other => other,
         }
+    }
+
+    /// Returns the other read mode with which the servers of a `drawn` world restart, with the given flags applied.
+    ///
+    /// Such a restart turns leases on or off, or changes their length. So it stays, unless the user wants no leases.
+    fn mode_after_restart(self, drawn: &Bounds) -> Option<ReadMode> {
+        if matches!(self.reads, Some(ReadMode::Log | ReadMode::Index)) {
+            return None;
+        }
+        let mode = match drawn.restart_reads? {
+            ReadMode::Lease(lease) => self.with_given_times(lease),
+            other => other,
+        };
+        (mode != drawn.features.reads).then_some(mode)
+    }
+
+    fn with_given_times(self, lease: Lease) -> ReadMode {
+        ReadMode::Lease(Lease {
+            promise: self.lease_promise.map_or(lease.promise, Span),
+            drift: self.lease_drift.map_or(lease.drift, Span),
+        })
     }
 }
 

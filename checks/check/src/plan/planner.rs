@@ -139,6 +139,7 @@ fn attempt(request: &Request, environment: &Environment) -> Result<Plan, Refusal
         }
     }
     run::add_whole_search(&mut plan);
+    run::check_budget(&plan)?;
     Ok(plan)
 }
 

@@ -125,7 +125,6 @@ pub fn add_whole_search(plan: &mut Plan) {
         let whole = WHOLE_SEARCH.guided(Method::default());
         let search = Guided {
             aim: whole.aim,
-            budget: whole.budget,
             situations: whole.situations,
             ..random::for_damage(plan)
         };
@@ -133,6 +132,20 @@ pub fn add_whole_search(plan: &mut Plan) {
         plan.jobs
             .push(Job::Guided(GuidedJob { search, sample }.into()));
     }
+}
+
+/// Fails if the request has a budget, but its `plan` can lead to no search that takes one.
+pub fn check_budget(plan: &Plan) -> Result<(), Failure> {
+    let request = &plan.request;
+    let is_whole_search = |job: &Job| matches!(job, Job::Guided(job) if job.is_whole_search());
+    let may_search =
+        request.is_random || !request.skips_damage || plan.jobs.iter().any(is_whole_search);
+    if request.budget_percent.is_some() && !may_search {
+        return Err(Failure::usage(
+            "--budget has no effect, because --no-damage-search skips the search that it limits: remove one of them",
+        ));
+    }
+    Ok(())
 }
 
 /// Adds the tests of a single server, which have neither a world nor a method.

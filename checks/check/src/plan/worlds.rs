@@ -15,6 +15,9 @@ use super::jobs::World;
 use crate::cli::Name;
 use crate::request::Request;
 
+/// Number of servers above which [`raftlab_search`] uses no symmetry.
+const SYMMETRIC_SERVERS_MAX: usize = 6;
+
 /// Returns the worlds of a request, `without` a rule. There is at least one.
 pub fn of(request: &Request, without: Option<&Counterexample>) -> Result<Vec<World>, Refusal> {
     let in_catalogue = |place: Place| World {
@@ -104,6 +107,12 @@ pub fn changed(
     setup.bounds = given.over(&start.setup.bounds)?;
     if let Some(ineffective) = given.ineffective(&setup.bounds) {
         return Err(Refusal::Ineffective(ineffective));
+    }
+    if request.exhaustive.symmetry == Some(true) && setup.bounds.servers > SYMMETRIC_SERVERS_MAX {
+        let reason = format!(
+            "--symmetry on works with at most {SYMMETRIC_SERVERS_MAX} servers: remove it, or lower --servers"
+        );
+        return Err(Failure::usage(reason).into());
     }
     setup.focus = focus(request);
 

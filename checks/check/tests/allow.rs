@@ -26,17 +26,16 @@ fn an_allowed_invariant_may_break_but_the_others_may_not() {
 
 #[test]
 fn the_verdict_lists_what_was_allowed_and_what_was_not_needed() {
-    let command = "run --max-term 1 --no-damage-search --allow one-vote-per-term";
-    let text = String::from_utf8(run("allow-verdict", command).stdout).unwrap();
-    let text = text.split_whitespace().collect::<Vec<_>>().join(" ");
-    for sentence in [
-        "VERIFIED no violation, except for 1 allowed deviation,",
-        "a rare bug may hide behind an allowance",
-        "Our proof does not cover this core",
-        "Not needed in this run: one-vote-per-term",
-    ] {
-        assert!(text.contains(sentence), "{text}");
-    }
+    let verdict = |command: &str| {
+        let text = String::from_utf8(run("allow-verdict", command).stdout).unwrap();
+        let (_, verdict) = text.split_once("VERDICT").unwrap();
+        verdict.split_whitespace().collect::<Vec<_>>().join(" ")
+    };
+    assert_eq!(
+        verdict("run --max-term 1 --no-damage-search --allow one-vote-per-term"),
+        "VERIFIED no violation in any state of this world. Allowed, but not needed in this run: one-vote-per-term. \
+         The search for the damage was skipped"
+    );
 
     let (_, report) = json_report(
         "allow-verdict",

@@ -2,6 +2,7 @@
 
 use raftlab_common::format::{counted, enumerated};
 use raftlab_suites::allowances::Allowance;
+use raftlab_suites::samples::Subject;
 use raftlab_terminal::console::{labeled_command, wrap_words};
 use serde_json::{Value, json};
 
@@ -10,32 +11,47 @@ use crate::run::Results;
 
 /// Returns the sentences about what was allowed. There are none if nothing was.
 pub(crate) fn sentences(run: &Results) -> Vec<String> {
-    let allowances = &run.plan.request.allowances;
-    if allowances.is_empty() {
+    if run.plan.request.allowances.is_empty() {
         return Vec::new();
     }
 
-    let mut sentences = vec![
-        format!("Allowed: {}", slugs(allowances)),
-        "Only bounded searches support this result: a rare bug may hide behind an allowance".into(),
-    ];
-    if allowances.iter().any(|allowance| allowance.is_obligation()) {
+    let (needed, needless) = needed_and_needless(run);
+    let mut sentences = Vec::new();
+    if !needed.is_empty() {
+        sentences.push(format!("Allowed: {}", slugs(&needed)));
+        sentences.push(
+            "Only bounded searches support this result: a rare bug may hide behind an allowance"
+                .into(),
+        );
+    }
+    if needed.iter().any(|allowance| allowance.is_obligation()) {
         sentences.push("Our proof does not cover this core".into());
     }
-    let mut needless = allowances.clone();
-    needless.retain(|allowance| !run.plan.has_seen_broken(allowance));
     if !needless.is_empty() {
-        sentences.push(format!("Not needed in this run: {}", slugs(&needless)));
+        sentences.push(format!(
+            "Allowed, but not needed in this run: {}",
+            slugs(&needless)
+        ));
+    }
+    if run.sample_of(Subject::Damage).is_none() {
+        sentences.push("The search for the damage was skipped".into());
     }
     sentences
 }
 
 /// Returns the words that keep a verdict from being a bare VERIFIED. They follow "no violation".
 pub(super) fn exception(run: &Results) -> String {
-    match run.plan.request.allowances.len() {
+    let (needed, _) = needed_and_needless(run);
+    match needed.len() {
         0 => String::new(),
         count => format!(", except for {},", counted(count, "allowed deviation")),
     }
+}
+
+/// Returns the given allowances that some search has needed, and the others.
+fn needed_and_needless(run: &Results) -> (Vec<&'static Allowance>, Vec<&'static Allowance>) {
+    let given = run.plan.request.allowances.iter().copied();
+    given.partition(|allowance| run.plan.has_seen_broken(allowance))
 }
 
 /// Returns the field `allowed` of the JSON report.

@@ -2,6 +2,7 @@
 //! Each returns the exit code of its verdict.
 
 mod ask;
+mod checkpoint;
 mod context;
 mod damage;
 mod explore;
@@ -73,6 +74,7 @@ fn search(request: &Request, context: &Context) -> Result<u8, Failure> {
     }
 
     let plan = &context.plan(request)?;
+    let _claim = checkpoint::claim(plan)?;
     match (&request.task, &request.start.name) {
         (Task::Plain, _) => run::plain(plan, context),
         (Task::Run, Some(Name::OneServer)) => one_server::run(plan, context),

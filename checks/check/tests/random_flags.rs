@@ -8,7 +8,7 @@ use raftlab_suites::catalogue::SUITES;
 use raftlab_traces::gallery;
 use serde_json::{Value, json};
 
-use crate::command::{check, exit, stderr};
+use crate::command::{check, exit, scratch, stderr};
 
 /// Number of command lines, unless `RAFTLAB_COMMANDS` asks for more.
 const COMMANDS: u64 = 120;
@@ -116,6 +116,7 @@ fn description(search: &Value) -> Value {
 fn try_command(number: u64) -> usize {
     let command = random_command(&mut Rng::for_walk(0, number));
     let dir = format!("random-flags/{number}");
+    let _ = std::fs::remove_dir_all(scratch(&dir));
     let output = run(&command, &dir);
     let first = report(&output);
 

@@ -91,6 +91,8 @@ fn only_its_own_bound_lets_a_removed_server_return() {
 fn a_stopped_search_says_how_to_resume() {
     for limit in ["--max-states 300", "--max-depth 5"] {
         let dir = limit.replace(' ', "");
+        let saved = crate::command::scratch("lines").join(format!("saved{dir}"));
+        let _ = std::fs::remove_dir_all(saved);
         let stopped = &worlds(&format!("run {limit} --checkpoint saved{dir}"))[0];
         let resume = stopped["hints"]["resume"].as_str().unwrap();
         assert_eq!(

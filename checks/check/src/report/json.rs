@@ -28,7 +28,7 @@ pub(crate) fn of_run(run: &Results, trace: Option<&Path>) -> Value {
         .partition(|report| report.job.sample.is_some());
     json!({
         "schema": "raftlab-check/4",
-        "rerun": run.plan.request.to_string(),
+        "rerun": run.plan.request.rerun(),
         "without": run.plan.without.map(|rule| rule.name),
         "allowed": allowances::json(run),
         "core": changed_core::json(run),
@@ -55,7 +55,7 @@ fn of_world(run: &Results, world: &WorldResult, trace: Option<&Path>) -> Value {
     json["name"] = json!(world.suite().name);
     json["world"] = json!(world.bounds().to_string());
     json["bounds"] = json!(world.bounds());
-    json["rerun"] = json!(run.plan.request_for(&world.job.world).to_string());
+    json["rerun"] = json!(run.plan.request_for(&world.job.world).rerun());
     json["hints"] = hints_json(&run.hints_for(world));
     json["verdict"] = json!(world.verdict());
     json["trace"] = json!(trace_of(world.verdict(), trace).map(Path::to_string_lossy));

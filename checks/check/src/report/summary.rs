@@ -44,7 +44,7 @@ pub(crate) fn summary(run: &Results, detail: Detail, console: &Console) -> Strin
     }
 
     if run.plan.worlds().count() == 1 {
-        text += &rerun(&run.plan.request.to_string());
+        text += &rerun(&run.plan.request.rerun());
     }
     let hints = run.hints();
     if verdict == Verdict::Violated && !hints.is_empty() {

@@ -185,6 +185,14 @@ impl Request {
         flags
     }
 
+    /// Returns the command that repeats the search. It saves no checkpoint, since that of this search may be in the way.
+    pub fn rerun(&self) -> String {
+        let mut request = self.clone();
+        request.exhaustive.checkpoint = None;
+        request.exhaustive.checkpoint_every = None;
+        request.to_string()
+    }
+
     /// Returns the words of the command, beginning with `check`.
     pub fn words(&self) -> Vec<String> {
         let name = self.start.name.as_ref().map(|name| name.as_str().into());

@@ -5,6 +5,7 @@ mod bounds;
 mod commands;
 mod method;
 mod names;
+mod unused;
 
 pub use self::ask::{ASK_GUIDE, AskArgs, QuestionArgs};
 pub use self::bounds::{

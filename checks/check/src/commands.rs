@@ -6,6 +6,7 @@ mod checkpoint;
 mod context;
 mod damage;
 mod explore;
+mod interrupts;
 mod list;
 mod logs;
 mod one_server;
@@ -16,30 +17,24 @@ mod weaken;
 
 use clap::CommandFactory;
 use raftlab_common::{Failure, Verdict, exit};
-use raftlab_search::{Cancellation, catching_panics};
+use raftlab_search::catching_panics;
 use raftlab_terminal::console::Console;
 use raftlab_terminal::{WriteOut, help, random_seed};
 
 use self::context::Context;
+use self::interrupts::Interrupts;
 use crate::cli::{ASK_GUIDE, Cli, Command, Name};
 use crate::report::text::verdict_line;
 use crate::request::{Request, Task};
 
 /// Runs the command from the command line, and returns the exit code.
-pub(crate) fn dispatch(cli: &Cli, cancellation: Cancellation) -> Result<u8, Failure> {
-    let has_allowances = !cli.allow.allowances.is_empty();
-    if cli.command.is_some()
-        && (cli.no_damage_search || has_allowances || cli.threads.count.is_some())
-    {
-        return Err(Failure::usage(
-            "before a command, --allow, --no-damage-search and --threads have no effect: write them after it",
-        ));
-    }
+pub(crate) fn dispatch(cli: &Cli) -> Result<u8, Failure> {
+    cli.refuse_unused_options()?;
     let context = &Context {
         console: Console::new(&cli.common),
         common: cli.common.clone(),
         seed: cli.common.seed.unwrap_or_else(random_seed),
-        cancellation,
+        interrupts: Interrupts::catch(),
     };
 
     // A bug in a property or in this program must end with a verdict, too.

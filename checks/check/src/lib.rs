@@ -21,8 +21,7 @@ use std::ffi::OsString;
 use std::process::ExitCode;
 
 use clap::{CommandFactory, FromArgMatches};
-use raftlab_common::{Failure, exit, os};
-use raftlab_search::Cancellation;
+use raftlab_common::{Failure, exit};
 use raftlab_terminal::{console, rundir};
 
 use crate::cli::Cli;
@@ -43,18 +42,7 @@ pub fn main(arguments: Vec<OsString>) -> ExitCode {
     };
     console::log_to_stderr(&cli.common);
 
-    // The first Ctrl-C stops the search and prints the results so far. The second one ends the program.
-    let cancellation = Cancellation::default();
-    let on_ctrl_c = cancellation.clone();
-    let _ = os::on_interrupt(move |_| {
-        if on_ctrl_c.is_cancelled() {
-            std::process::exit(130);
-        }
-        on_ctrl_c.cancel();
-    });
-
-    commands::dispatch(&cli, cancellation)
-        .map_or_else(|failure| report_failure(&failure), ExitCode::from)
+    commands::dispatch(&cli).map_or_else(|failure| report_failure(&failure), ExitCode::from)
 }
 
 /// Prints a failure, and returns its exit code.

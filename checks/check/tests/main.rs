@@ -7,6 +7,7 @@ mod command;
 mod damage;
 mod explorer;
 mod files;
+mod options;
 mod plan;
 mod progress;
 mod prove;
@@ -39,7 +40,11 @@ fn check() -> Command {
 fn run(name: &str, arguments: &str) -> Output {
     let dir = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(name);
     let mut check = self::check();
-    check.args(words(arguments)).arg("--dir").arg(dir);
+    check.args(words(arguments));
+    // A replay has no directory, and refuses one.
+    if !arguments.starts_with("replay") {
+        check.arg("--dir").arg(dir);
+    }
     check.output().expect("check runs")
 }
 

@@ -21,10 +21,10 @@ use std::io::{Write, stdout};
 
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use raftlab_common::{Failure, exit};
-use raftlab_terminal::Common;
 use raftlab_terminal::console::{self, Console};
 pub(crate) use raftlab_terminal::random_seed;
 use raftlab_terminal::rundir::following_latest;
+use raftlab_terminal::{Common, Uses, WriteOut};
 
 use self::start::BackendKind;
 use crate::random::{self, RandomArgs};
@@ -96,6 +96,49 @@ enum Command {
     Other(Vec<String>),
 }
 
+impl Command {
+    /// Returns the common options that this command obeys.
+    fn uses(&self) -> Uses {
+        const ONE_RUN: Uses = Uses {
+            formats: &[WriteOut::Json],
+            ..Uses::ALL
+        };
+        const SEVERAL_RUNS: Uses = Uses {
+            formats: &[],
+            ..Uses::ALL
+        };
+
+        match self {
+            Command::Run(args) => match args.scenario.as_deref() {
+                Some("all") => SEVERAL_RUNS,
+                Some(_) => ONE_RUN,
+                None => Uses::NONE,
+            },
+            Command::Random(args) if args.on != BackendKind::Sim => ONE_RUN,
+            Command::Demo(_) | Command::Up(_) => ONE_RUN,
+            Command::Compare(_) | Command::Random(_) => SEVERAL_RUNS,
+            Command::Do { .. } | Command::Other(_) | Command::Status | Command::Down => Uses {
+                seed: false,
+                ..ONE_RUN
+            },
+            // Their argument `DIR` has the same name as the option, so the parser gives its value to both.
+            Command::Serve(_) | Command::Report(_) => Uses {
+                dir: true,
+                ..Uses::NONE
+            },
+            Command::Drill(args) => Uses {
+                seed: args.number.is_none(),
+                ..Uses::NONE
+            },
+            // It has its own message about options.
+            Command::Client => Uses::ALL,
+            Command::Clean(_) | Command::Completions { .. } | Command::Man | Command::Page => {
+                Uses::NONE
+            }
+        }
+    }
+}
+
 /// Parses the command line, and runs the command. Returns the exit code.
 ///
 /// # Errors
@@ -106,6 +149,7 @@ pub fn main() -> Result<u8, Failure> {
     let matches = help::grouped(program).get_matches();
     let Cli { command, common } =
         Cli::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
+    common.refuse_unused(command.uses())?;
     console::log_to_stderr(&common);
 
     let common = &common;

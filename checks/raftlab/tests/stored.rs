@@ -1,5 +1,5 @@
-//! The files of users: a scenario and a run of version 0.7.0, as they were written and as editors save them. `stored/` is
-//! never regenerated.
+//! The files of users: a scenario and runs of the versions 0.7.0 and 0.8.0, as they were written and as editors save
+//! them. `stored/` is never regenerated.
 
 use std::fs;
 use std::path::Path;
@@ -13,8 +13,14 @@ use tempfile::TempDir;
 const SCENARIO: &str = "restart.scenario";
 
 fn copy() -> TempDir {
+    copy_of("0.7.0")
+}
+
+fn copy_of(version: &str) -> TempDir {
     let dir = TempDir::new().unwrap();
-    let stored = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/stored/0.7.0");
+    let stored = Path::new(env!("CARGO_MANIFEST_DIR"))
+        .join("tests/stored")
+        .join(version);
     copy_dir(&stored, dir.path());
     dir
 }
@@ -71,6 +77,36 @@ fn a_run_of_version_0_7_0_passes_however_its_record_is_saved() {
     }
 }
 
+/// This run was on real processes, and controlled by hand. Unlike those of 0.7.0, its record has the lines that were
+/// typed, the spelling of faults, an abridged value, and the process of each sample and event.
+#[test]
+fn a_run_of_version_0_8_0_opens_with_all_that_it_has_recorded() {
+    let dir = copy_of("0.8.0");
+    let report = directory::judge(&dir.path().join("run")).unwrap();
+    assert_eq!(report.verdict.verdict, Verdict::Passed);
+    assert!(report.text().contains("drop 0.1 delay 0.005s"));
+
+    let record = &report.record;
+    assert_eq!(record.history.len(), 3);
+    let lines = record.repetition().unwrap();
+    assert!(lines.contains(&"put greeting hello".into()), "{lines:?}");
+
+    let monitoring = &record.monitoring;
+    assert!(
+        monitoring
+            .samples
+            .iter()
+            .any(|sample| sample.process == Some(1))
+    );
+    assert!(
+        monitoring
+            .events
+            .iter()
+            .any(|event| event.process == Some(2))
+    );
+    assert_eq!(report.replay.unwrap().surviving_writes.unwrap().len(), 2);
+}
+
 #[test]
 fn a_run_that_this_core_cannot_replay_keeps_its_report_and_accuses_no_server() {
     // The servers run without a rule. Once the record no longer says so, their core differs from that of the replay.
@@ -97,15 +133,55 @@ fn a_run_that_this_core_cannot_replay_keeps_its_report_and_accuses_no_server() {
 }
 
 #[test]
-fn a_report_replaces_no_file_of_the_user() {
+fn a_report_replaces_its_own_files_but_no_edited_one() {
     let dir = copy();
-    let page = dir.path().join("run").join(PAGE);
-    fs::write(&page, "mine").unwrap();
-    assert_eq!(lab(&dir, "report run").0, 65);
-    assert_eq!(fs::read_to_string(&page).unwrap(), "mine");
+    lab(&dir, &format!("run {SCENARIO} --dir new"));
+    let run = dir.path().join("new");
+    assert_eq!(lab(&dir, "report new").0, 0);
+    assert!(!run.join("index-2.html").exists());
 
-    fs::remove_file(&page).unwrap();
-    assert_eq!([(); 2].map(|()| lab(&dir, "report run").0), [0, 0]);
+    for (name, numbered) in [(PAGE, "index-2.html"), (REPORT, "report-2.json")] {
+        let original = fs::read_to_string(run.join(name)).unwrap();
+        let edited = original.clone() + "\n";
+        fs::write(run.join(name), &edited).unwrap();
+
+        let (exit, text) = lab(&dir, "report new");
+        assert!(exit == 0 && text.contains(numbered), "{text}");
+        assert_eq!(fs::read_to_string(run.join(name)).unwrap(), edited);
+        assert_eq!(fs::read_to_string(run.join(numbered)).unwrap(), original);
+    }
+}
+
+/// These versions have not listed the files of a run, so nothing shows whether they were edited.
+#[test]
+fn an_old_run_gets_a_new_report_beside_its_own() {
+    for version in ["0.7.0", "0.8.0"] {
+        let dir = copy_of(version);
+        let saved = || fs::read(dir.path().join("run").join(REPORT)).unwrap();
+        let before = saved();
+
+        let (exit, text) = lab(&dir, "report run");
+        assert!(exit == 0 && text.contains("VERDICT PASSED"), "{text}");
+        assert!(dir.path().join("run/report-2.json").exists());
+        assert_eq!(saved(), before);
+    }
+}
+
+#[test]
+fn an_option_without_an_effect_is_refused() {
+    let dir = copy();
+    for (arguments, option) in [
+        ("clean --dir run", "--dir"),
+        ("status --seed 1", "--seed"),
+        ("report run -w json", "--write-out"),
+        ("compare truncated survives -w json", "--write-out"),
+        ("run truncated -w simple", "--write-out"),
+        ("run truncated --jobs 2", "--jobs"),
+        ("run --on udp", "need a scenario"),
+    ] {
+        let (exit, text) = lab(&dir, arguments);
+        assert!(exit == 2 && text.contains(option), "{arguments}: {text}");
+    }
 }
 
 #[test]

@@ -17,6 +17,7 @@ use std::str::FromStr;
 
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use clap::{Args, ValueEnum};
+use raftlab_common::Failure;
 
 /// Options of all commands.
 #[derive(Clone, Debug, Args)]
@@ -59,6 +60,59 @@ pub struct Common {
         hide_short_help = true
     )]
     pub color: Color,
+}
+
+/// The [`Common`] options that have an effect on a command.
+#[derive(Clone, Copy, Debug)]
+pub struct Uses {
+    /// True for `--dir`.
+    pub dir: bool,
+    /// True for `--seed`.
+    pub seed: bool,
+    /// Values of `--write-out`, besides the default.
+    pub formats: &'static [WriteOut],
+}
+
+impl Uses {
+    /// None of these options.
+    pub const NONE: Uses = Uses {
+        dir: false,
+        seed: false,
+        formats: &[],
+    };
+
+    /// Only `--write-out`, with all its values.
+    pub const FORMATS: Uses = Uses {
+        formats: &[WriteOut::Simple, WriteOut::Json],
+        ..Uses::NONE
+    };
+
+    /// All of these options.
+    pub const ALL: Uses = Uses {
+        dir: true,
+        seed: true,
+        ..Uses::FORMATS
+    };
+}
+
+impl Common {
+    /// Fails if an option is given that is not among those that the command `uses`.
+    ///
+    /// # Errors
+    ///
+    /// The message names that option.
+    pub fn refuse_unused(&self, uses: Uses) -> Result<(), Failure> {
+        let option = match self.write_out {
+            _ if self.dir.is_some() && !uses.dir => "--dir",
+            _ if self.seed.is_some() && !uses.seed => "--seed",
+            WriteOut::Simple if !uses.formats.contains(&WriteOut::Simple) => "--write-out simple",
+            WriteOut::Json if !uses.formats.contains(&WriteOut::Json) => "--write-out json",
+            _ => return Ok(()),
+        };
+        Err(Failure::usage(format!(
+            "{option} has no effect here: remove it"
+        )))
+    }
 }
 
 /// One of several equal parts of a search at random, as in `--shard 2/4`.

@@ -34,7 +34,7 @@ pub struct Cli {
     /// Command to run.
     #[command(subcommand)]
     pub command: Option<Command>,
-    /// Stop at the first violation, and do not search for a broken guarantee or a stuck cluster
+    /// Do not search for a broken guarantee or a stuck cluster after a violation, or because of --allow
     #[arg(long)]
     pub no_damage_search: bool,
     /// Deviations that plain `check` allows.
@@ -133,7 +133,7 @@ pub enum Command {
     ///
     /// Model checking only covers small clusters. For larger ones, model/proof/OBLIGATIONS.md lists the proof obligations that a server must
     /// meet in each step. This command proves that any cluster that meets them is safe, and `check run one-server` tests our
-    /// implementation against the same obligations. It needs z3 or cvc5.
+    /// implementation against the same obligations. It needs the solver z3.
     Prove(ProveArgs),
     /// Ask whether given logs can occur, which servers can be elected, and which entries can be lost
     ///
@@ -181,7 +181,7 @@ pub struct RunArgs {
     /// Exit with 0 instead of 3 if the check is incomplete and finds no violation
     #[arg(long, hide_short_help = true)]
     pub allow_incomplete: bool,
-    /// Stop at the first violation, and do not search for a broken guarantee or a stuck cluster
+    /// Do not search for a broken guarantee or a stuck cluster after a violation, or because of --allow
     #[arg(long, hide_short_help = true)]
     pub no_damage_search: bool,
     /// Allowed deviations.
@@ -204,7 +204,8 @@ pub struct AllowArgs {
     /// Let a change of the design break this; can be repeated
     ///
     /// NAME is an internal invariant, a proof obligation, a liveness property or a witness, but never a guarantee. If `check`
-    /// finds no damage, it prints the names that your change needs. With an allowance, it always searches for the damage.
+    /// finds no damage, it prints the names that your change needs. With an allowance, it searches for the damage even if
+    /// nothing else is broken, unless you give --no-damage-search.
     #[arg(long = "allow", value_name = "NAME", value_parser = Allowance::find)]
     pub allowances: Vec<&'static Allowance>,
 }
@@ -261,7 +262,7 @@ pub struct LogsArgs {
 pub struct WeakenArgs {
     /// A rule or a known bug (see `check list rules`), one of the four main properties, or `all`
     pub rule: Rules,
-    /// Save the counterexample in counterexamples/rules/, and update the README.md there
+    /// Save the counterexample in counterexamples/rules/, in place of the one that this program was built with
     #[arg(long, hide_short_help = true)]
     pub write: bool,
     /// Directory of the saved counterexamples, one for each rule
@@ -269,6 +270,7 @@ pub struct WeakenArgs {
         long,
         value_name = "DIR",
         default_value = GALLERY,
+        requires = "write",
         hide_short_help = true
     )]
     pub gallery: PathBuf,
@@ -286,7 +288,7 @@ pub struct ProveArgs {
     /// Leave out this proof obligation (see model/proof/OBLIGATIONS.md), and show where the proof fails without it
     #[arg(long, value_name = "OBLIGATION")]
     pub without: Option<String>,
-    /// Path of the z3 or cvc5 program [default: the first of them that is installed]
+    /// Path of the z3 program [default: z3]
     #[arg(long, value_name = "PROGRAM")]
     pub solver: Option<PathBuf>,
 }

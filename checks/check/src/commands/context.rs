@@ -4,13 +4,13 @@ use std::path::Path;
 
 use parking_lot::Mutex;
 use raftlab_common::{Failure, Verdict, exit, os};
-use raftlab_search::Cancellation;
 use raftlab_terminal::console::Console;
 use raftlab_terminal::rundir::RunDir;
 use raftlab_terminal::written::REPORT;
 use raftlab_terminal::{Common, WriteOut};
 use serde_json::Value;
 
+use super::interrupts::Interrupts;
 use crate::plan::Plan;
 use crate::report::progress::{self, Rows};
 use crate::report::trial;
@@ -23,29 +23,18 @@ pub(super) struct Context {
     pub console: Console,
     /// Seed from the command line, or a random one.
     pub seed: u64,
-    /// Signal that Ctrl-C and `--for` give.
-    pub cancellation: Cancellation,
+    /// Source of the signal that Ctrl-C and `--for` give.
+    pub interrupts: Interrupts,
 }
 
 impl Context {
     /// Returns the plan of a request on this machine, and starts the clock of `--for`.
     pub fn plan(&self, request: &Request) -> Result<Plan, Failure> {
         let plan = Plan::new(request, &Environment::read(request)?)?;
-        if let Some(dir) = request
-            .exhaustive
-            .resume
-            .as_ref()
-            .filter(|dir| !dir.is_dir())
-        {
-            return Err(Failure::io(format!(
-                "{}: directory not found; --resume needs a directory that --checkpoint has written",
-                dir.display()
-            )));
-        }
 
         // `--for` limits the whole command, whereas the timeout of a method limits only one search.
         if let Some(time) = request.time {
-            self.cancellation.cancel_after(time);
+            self.interrupts.cancel_after(time);
         }
         Ok(plan)
     }
@@ -64,7 +53,7 @@ impl Context {
         let console = &self.console;
         let has_details = self.shows_details_of_trial(plan);
         let rows = Mutex::new(Rows::default());
-        run(plan, &self.cancellation, &|event| match event {
+        run(plan, self.interrupts.obey(), &|event| match event {
             Event::Working(started, activity) => {
                 console.progress(|| progress::line(activity, started, plan.jobs.len()));
             }

@@ -52,9 +52,6 @@ pub(super) fn explore(
     open_for_person(&url);
     context.console.note("Press Ctrl-C to stop");
 
-    // The first Ctrl-C normally only gives this signal, but the Explorer's searches have their own. If it has been
-    // given already, Ctrl-C ends the program.
-    context.cancellation.cancel();
     explorer.serve(worlds);
     Ok(())
 }

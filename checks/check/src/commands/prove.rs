@@ -75,7 +75,7 @@ pub(super) fn prove(args: &ProveArgs, context: &Context) -> Result<u8, Failure> 
     };
 
     // After an interrupt, all queries remain open. That says nothing about them.
-    if verdict == Verdict::Incomplete && context.cancellation.is_cancelled() {
+    if verdict == Verdict::Incomplete && context.interrupts.obey().is_cancelled() {
         why = STOPPED_EARLY.into();
     }
 

@@ -1,4 +1,4 @@
-//! Runs z3 or cvc5.
+//! Runs the solver z3.
 
 use std::io::Write;
 use std::path::{Path, PathBuf};
@@ -36,38 +36,29 @@ pub(super) enum Answer {
 }
 
 impl Solver {
-    /// Finds the given program, or else z3 or cvc5.
+    /// Finds z3: the `given` program, or else the one that is installed.
     pub fn find(given: Option<&Path>, context: &Context) -> Result<Solver, Failure> {
-        let found = match given {
-            Some(program) => Solver::probe(program, context),
-            None => ["z3", "cvc5"]
-                .into_iter()
-                .find_map(|name| Solver::probe(Path::new(name), context)),
-        };
-        if let Some(solver) = found {
-            return Ok(solver);
-        }
+        let cancellation = context.interrupts.obey().clone();
+        let program = given.unwrap_or(Path::new("z3"));
 
-        let missing = match given {
-            Some(path) => format!("{} does not run", path.display()),
-            None => "neither z3 nor cvc5 is installed".to_string(),
+        let missing = match version_of(program) {
+            Some(version) if version.starts_with("Z3") => {
+                return Ok(Solver {
+                    program: program.into(),
+                    version,
+                    seed: context.seed % (1 << 24),
+                    cancellation,
+                });
+            }
+            Some(_) => format!("{} is not z3, which the proof needs", program.display()),
+            None if given.is_some() => format!("{} does not run", program.display()),
+            None => "the solver z3 is not installed".to_string(),
         };
-        let advice = "install a solver with `apt-get install z3`, `brew install z3` or `pip install z3-solver`";
+        let advice =
+            "install z3 with `apt-get install z3`, `brew install z3` or `pip install z3-solver`";
         Err(Failure {
             exit: exit::UNREACHABLE,
-            ..Failure::usage(format!("{missing}: {advice}"))
-        })
-    }
-
-    /// Returns the solver `program` if it runs and prints a version.
-    fn probe(program: &Path, context: &Context) -> Option<Solver> {
-        let output = Command::new(program).arg("--version").output().ok()?;
-        let text = String::from_utf8_lossy(&output.stdout);
-        Some(Solver {
-            program: program.into(),
-            version: text.lines().next()?.replace("This is ", ""),
-            seed: context.seed % (1 << 24),
-            cancellation: context.cancellation.clone(),
+            message: format!("{missing}: {advice}"),
         })
     }
 
@@ -130,11 +121,7 @@ impl Solver {
         seed: u64,
         millis: u64,
     ) -> std::io::Result<String> {
-        let flags = if self.version.contains("cvc5") {
-            format!(
-                "--lang=smt2 --quiet --tlimit-per={millis} --seed={seed} --sat-random-seed={seed}"
-            )
-        } else if wants_values {
+        let flags = if wants_values {
             format!("-in -t:{millis} smt.random_seed={seed}")
         } else {
             // Consecutive attempts have consecutive seeds, so they alternate between two ways to choose a case.
@@ -166,6 +153,13 @@ impl Solver {
             Ok(String::from_utf8_lossy(&child.wait_with_output()?.stdout).replace('\r', ""))
         })
     }
+}
+
+/// Returns the first line of the `--version` of a program, if it runs and prints one.
+fn version_of(program: &Path) -> Option<String> {
+    let output = Command::new(program).arg("--version").output().ok()?;
+    let text = String::from_utf8_lossy(&output.stdout);
+    text.lines().next().map(String::from)
 }
 
 /// Returns the values in answers such as `((term #b01))`, each of which starts a line.

@@ -516,3 +516,27 @@ fn help_begins_with_demo_and_run() {
     let names = entries.filter_map(|entry| entry.split(' ').next());
     assert_eq!(names.take(2).collect::<Vec<_>>(), ["demo", "run"], "{help}");
 }
+
+#[test]
+fn the_first_interrupt_stops_a_comparison_in_the_middle_of_a_run() {
+    use raftlab_common::os::{self, Signal};
+
+    let home = tempfile::TempDir::new().unwrap();
+    let scenario = "up 3\nload 1 client\nwait 600s\n";
+    std::fs::write(home.path().join("long.scenario"), scenario).unwrap();
+    let mut compare = os::in_own_group(&mut crate::lab())
+        .args("compare long.scenario --vs pre-vote=off --dir out".split(' '))
+        .current_dir(&home)
+        .spawn()
+        .unwrap();
+
+    let run = home.path().join("out/a");
+    while !run.join("record.jsonl").exists() {
+        assert!(compare.try_wait().unwrap().is_none());
+        std::thread::sleep(std::time::Duration::from_millis(5));
+    }
+    assert!(os::send(Signal::Interrupt, compare.id()));
+
+    assert_eq!(compare.wait().unwrap().code(), Some(3));
+    assert_eq!(json(&run)["verdict"], "INCOMPLETE");
+}

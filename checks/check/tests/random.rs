@@ -77,7 +77,11 @@ fn a_lease_stays_safe_for_a_given_skew_unless_its_drift_is_given_too() {
     let command = "run --random --property guarantees --max-skew 3 --budget 5";
     assert_eq!(json_report("random-skew", command).0, 3);
     assert_eq!(
-        json_report("random-skew", &format!("{command} --lease-drift 0")).0,
+        json_report(
+            "random-skew",
+            &format!("{command} --lease-drift 0 --lease-promise 1")
+        )
+        .0,
         12
     );
 }

@@ -76,13 +76,31 @@ fn seconds(text: &str) -> Result<f64, String> {
 ///
 /// # Errors
 ///
-/// Returns an error if the text has another form, or if the size does not fit 64 bits.
+/// Returns an error if the text has another form, if it counts fractions of a byte, or if the size does not fit 64 bits.
 pub fn size(text: &str) -> Result<u64, String> {
     match text.parse() {
         Ok(ByteSize(u64::MAX)) => Err(format!("`{text}` is too large")),
+        Ok(_) if counts_fractions_of_a_byte(text) => Err(format!(
+            "`{text}` has a fraction of a byte: write whole bytes, or a size such as 1.5GiB"
+        )),
         Ok(ByteSize(bytes)) => Ok(bytes),
         Err(_) => Err(format!("`{text}` is not a size such as 512MiB or 8GiB")),
     }
+}
+
+/// Returns whether the last decimal of a size stands for less than a byte, as in `1.5` or `0.0015KB`, but not in `1.1GiB`.
+fn counts_fractions_of_a_byte(size: &str) -> bool {
+    let Some((_, after_point)) = size.split_once('.') else {
+        return false;
+    };
+    let unit = after_point.trim_start_matches(|letter: char| letter.is_ascii_digit());
+    let digits = &after_point[..after_point.len() - unit.len()];
+    let Some(position) = digits.rfind(|digit| digit != '0') else {
+        return false;
+    };
+
+    let last_decimal = format!("0.{}1{unit}", "0".repeat(position));
+    last_decimal.parse() == Ok(ByteSize(0))
 }
 
 /// Parses the value of a switch: `on` or `true`, and `off` or `false`.

@@ -87,3 +87,12 @@ fn sizes_are_parsed_with_their_units() {
         assert!(raftlab_common::size(invalid).is_err(), "{invalid}");
     }
 }
+
+#[test]
+fn a_size_has_no_fraction_of_a_byte() {
+    for invalid in ["1.5", "0.5B", "1.5 B", "0.0015KB"] {
+        assert!(raftlab_common::size(invalid).is_err(), "{invalid}");
+    }
+    let parsed = ["2.0", "0.001KB", "1.5KiB", "1.1GB"].map(raftlab_common::size);
+    assert_eq!(parsed, [2, 1, 1536, 1_100_000_000].map(Ok));
+}

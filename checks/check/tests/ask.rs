@@ -84,6 +84,42 @@ fn a_search_in_vain_names_its_limits_and_what_it_has_skipped() {
 }
 
 #[test]
+fn a_search_in_vain_names_the_limits_on_what_the_question_reads() {
+    for (question, limit, option) in [
+        (
+            "'message.entries.size() >= 5'",
+            "4 entries per message",
+            "--max-entries",
+        ),
+        (
+            "'a.log.size() >= 99' --max-commands 2",
+            "2 commands",
+            "--max-commands",
+        ),
+        (
+            "a.leader --then a.restarted --max-crashes 0",
+            "0 crashes",
+            "--max-crashes",
+        ),
+        (
+            "'a.term > 2' --max-timeouts 1 --max-transfers 0",
+            "1 timeout",
+            "--max-timeouts",
+        ),
+    ] {
+        let arguments = format!("ask {question} --servers 2 --budget 1");
+        let text = String::from_utf8(run("ask-read-limits", &arguments).stdout).expect("text");
+        let text = text.split_whitespace().collect::<Vec<_>>().join(" ");
+        let (_, conclusion) = text.split_once("NOT FOUND").expect(&text);
+        assert!(
+            conclusion.contains(limit) && conclusion.contains(option),
+            "{conclusion}"
+        );
+        assert!(!conclusion.contains("--max-chunk"), "{conclusion}");
+    }
+}
+
+#[test]
 fn the_page_of_an_answer_says_yes() {
     let (_, report) = json_report("ask-page", "ask 'a.leader'");
 

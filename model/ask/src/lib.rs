@@ -13,10 +13,12 @@
 //! | `unknown` | the values that a state can lack, such as a field of another kind of message |
 //! | `sequence` | expressions that become true one after another |
 //! | `closeness` | how much of an expression is true, which guides the search |
+//! | `limits` | the bounds that limit what an expression reads |
 //! | `question` | the search for an answer |
 
 mod closeness;
 mod expression;
+mod limits;
 mod question;
 mod sequence;
 mod source;
@@ -27,6 +29,7 @@ mod unknown;
 mod variables;
 
 pub use self::expression::{Explanation, Quantifier};
+pub use self::limits::Limit;
 pub use self::question::{Answer, Example, NotFound, Question};
 pub use self::source::Mistake;
 pub use self::step::{STEP_VARIABLES, StepVariable};

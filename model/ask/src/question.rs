@@ -13,6 +13,7 @@ use raftlab_traces::execution::{Execution, Violation};
 use raftlab_traces::trace::{QUESTION, REMARK, Trace, TraceError};
 
 use crate::expression::{Explanation, Expression, Quantifier};
+use crate::limits::{self, Limit};
 use crate::sequence::Sequence;
 use crate::source::Mistake;
 use crate::unknown::Missing;
@@ -73,6 +74,8 @@ pub struct Example {
 pub struct NotFound<Searched> {
     /// Extent of the search.
     pub searched: Searched,
+    /// The limits of a world on what the question reads.
+    pub limits: BTreeSet<Limit>,
     /// Highest number of expressions of a sequence that became true in one execution.
     pub stages_met: usize,
     /// Conditions within the next expression that were never true.
@@ -189,6 +192,17 @@ impl Question {
         }
     }
 
+    /// Returns the limits of a world on what the question reads. Any kind of step may lead to a built-in situation.
+    pub fn limits(&self) -> BTreeSet<Limit> {
+        let Subject::Expressions(sequence) = self.subject else {
+            return BTreeSet::from_iter(limits::of_any_step());
+        };
+        let fields = sequence.stages.iter().flat_map(Expression::fields);
+        fields
+            .flat_map(|field| limits::of_field(field.origin))
+            .collect()
+    }
+
     /// Searches worlds that are drawn as `guided` says for an example, and shrinks the first one that it finds. `watch`
     /// receives the progress.
     ///
@@ -273,6 +287,7 @@ impl Question {
         let next = stages.get(stages_met);
         Answer::NotFound(NotFound {
             searched,
+            limits: self.limits(),
             stages_met,
             never_true: next.map_or_default(Expression::never_true),
             missing: stages.iter().flat_map(Expression::missing).collect(),

@@ -20,6 +20,7 @@
 //! | `planner` | which world comes next |
 //! | `lead` | what a world needs for a clue to appear |
 //! | `worlds` | drawing a world |
+//! | `extent` | the highest limits of the worlds so far |
 //! | `visit` | the search within one world |
 //! | `one_world` | the breadth-first search of one world |
 //! | `rounds`, `causes`, `group` | the random choice of steps |
@@ -35,6 +36,7 @@
 mod archive;
 mod causes;
 mod cluster;
+mod extent;
 mod group;
 mod judge;
 mod lead;
@@ -62,6 +64,7 @@ use raftlab_engine::Limit;
 use raftlab_traces::execution::{Execution, Violation};
 
 use self::cluster::Cluster;
+pub use self::extent::Extent;
 use self::judge::{Judge, Mistakes};
 pub use self::one_world::OneWorld;
 use self::planner::Planner;
@@ -184,10 +187,8 @@ pub struct Covered {
     pub worlds: u64,
     /// Number of those steps.
     pub steps: u64,
-    /// Largest number of servers in any world that was searched.
-    pub servers_max: usize,
-    /// Highest term that any such world has allowed.
-    pub term_max: u64,
+    /// Highest limits of the worlds that were searched.
+    pub extent: Extent,
     /// Worlds that were searched completely, each with its number of states.
     pub complete: Vec<(Bounds, u64)>,
     /// Pairs of features that some execution has used together.

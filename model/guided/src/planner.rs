@@ -118,8 +118,7 @@ impl<'a> Planner<'a> {
         }
 
         if let Some(world) = visited.world {
-            covered.servers_max = covered.servers_max.max(world.servers);
-            covered.term_max = covered.term_max.max(world.max_term);
+            covered.extent.include(&world);
             if visited.steps > 0 {
                 self.visited_worlds.insert(hash(world.to_string()));
             }

@@ -88,8 +88,12 @@ same a, b and c. `at1` reads the state and the step in which the first one was
 true, `at2` those of the second, and so on: a.at1.log, message.at1.term.
 
 A leader may be stale: it leads an old term, and does not know that yet. If you
-mean the current one, compare the terms. A bound that you do not give is open,
-whatever its default, so write --max-changes 0 for a cluster of fixed members.
+mean the current one, compare the terms.
+
+A bound that you do not give is drawn for each world, from a few small values,
+whatever its default. So write --max-changes 0 for a cluster of fixed members,
+and --max-commands 12 for that many commands. NOT FOUND names the highest limits
+that the worlds had on what the question reads.
 
 Operators:  && || !  == != < <= > >=  + - * / %  x in list  c ? x : y
 Lists:      size()  exists(x, …)  all(x, …)  exists_one(x, …)  filter(x, …)

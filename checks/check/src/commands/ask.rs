@@ -2,7 +2,7 @@
 
 use raftlab_actors::{Bounds, BoundsPart};
 use raftlab_ask::{Answer, Example, Missing, NotFound, Quantifier, Question};
-use raftlab_common::format::{counted, enumerated};
+use raftlab_common::format::enumerated;
 use raftlab_common::{Failure, Verdict, exit};
 use raftlab_guided::Covered;
 use raftlab_terminal::WriteOut;
@@ -164,9 +164,9 @@ fn needs(example: &Example, given: &BoundsArgs) -> String {
     let mut needed = Vec::new();
     for part in shown.parts() {
         if chosen_settings.contains(&part) {
-            chosen.push(in_words(part));
+            chosen.push(answer::in_words(part));
         } else {
-            needed.push(in_words(part));
+            needed.push(answer::in_words(part));
         }
     }
     let besides = if chosen.is_empty() {
@@ -196,23 +196,6 @@ fn chosen_settings(given: &BoundsArgs) -> Vec<BoundsPart> {
     parts
 }
 
-/// Puts one part of the bounds into words. For example, `crashes <= 1` becomes "1 crash".
-fn in_words(part: BoundsPart) -> String {
-    match part {
-        BoundsPart::Limit("crashes", 1) => "1 crash".into(),
-        BoundsPart::Limit("retries", 1) => "1 retry".into(),
-        BoundsPart::Limit("changes", count) => counted(count, "membership change"),
-        BoundsPart::Limit("compactions", count) => counted(count, "snapshot"),
-        BoundsPart::Limit(limit @ ("skew" | "window" | "first window"), size) => {
-            format!("a {limit} of {size}")
-        }
-        BoundsPart::Limit(things, 1) => format!("1 {}", things.trim_end_matches('s')),
-        BoundsPart::Limit(things, count) => format!("{count} {things}"),
-        BoundsPart::Device(device) => format!("the {device}"),
-        BoundsPart::Setting(setting) => setting,
-    }
-}
-
 /// Describes what was searched in vain.
 fn print_not_found(
     question: Question,
@@ -240,13 +223,15 @@ fn print_not_found(
         Quantifier::Always => "counterexample",
     };
     // A saved trace has settled the number of servers.
-    let options = match &plan.request.task {
-        Task::Ask(QuestionArgs { from: Some(_), .. }) => "--max-term",
-        _ => "--servers and --max-term",
+    let limits = answer::limits(not_found);
+    let raisable = match &plan.request.task {
+        Task::Ask(QuestionArgs { from: Some(_), .. }) => &limits[1..],
+        _ => &limits[..],
     };
     let extent = format!(
-        "with {}. To try more, raise {options}",
-        answer::extent(covered)
+        "with {}. To try more, raise {}",
+        answer::extent(&limits),
+        answer::options(raisable)
     );
     let console = &context.console;
     let (headline, exit, conclusion) = match (&error, guided::undecided(covered)) {
@@ -271,14 +256,18 @@ fn print_not_found(
     let conclusion = wrap_words(&conclusion, headline.len() + 2);
     text.extend(["\n", &painted, "  ", &conclusion, "\n"]);
 
+    let by_option = limits
+        .iter()
+        .map(|limit| (limit.option.to_string(), limit.value.into()));
     let json = json!({
         "search": guided::json(covered, seed),
         "expressions_met": not_found.stages_met,
         "never_true": not_found.never_true,
         "skipped_non_members": not_found.missing.contains(&Missing::NonMember),
         "skipped_fields": answer::missing_fields(not_found),
-        "servers_max": covered.servers_max,
-        "term_max": covered.term_max,
+        "servers_max": covered.extent.servers,
+        "term_max": covered.extent.limit("terms").unwrap_or(0),
+        "limits": by_option.collect::<Map<_, _>>(),
         "error": error,
         "panicked": not_found.has_panicked,
     });

@@ -127,12 +127,18 @@ fn found(origin: &World, question: Question, example: &Example) -> Outcome {
 }
 
 /// Describes a random search that has spent its budget in vain.
-fn effort(covered: &Covered, is_from_here: bool) -> String {
+fn effort(not_found: &NotFound<Covered>, is_from_here: bool) -> String {
+    let covered = &not_found.searched;
     let place = if is_from_here {
         "from this state".into()
     } else {
         let worlds = counted(grouped(covered.worlds), "random world");
-        format!("in {worlds}, with {}", answer::extent(covered))
+        let limits = answer::limits(not_found);
+        format!(
+            "in {worlds}, with {}. `check ask` can raise these limits with {}",
+            answer::extent(&limits),
+            answer::options(&limits)
+        )
     };
     let steps = grouped(covered.steps);
     format!(
@@ -175,7 +181,7 @@ impl Reply {
                 "Undecided.",
                 format!("There is no example so far, but {why}."),
             ),
-            None => ("Not found.", effort(covered, is_from_here)),
+            None => ("Not found.", effort(not_found, is_from_here)),
         };
 
         let mut sentences = vec![conclusion];

@@ -1,8 +1,9 @@
 //! Sentences about the answer to a question, for `check ask` and for the Explorer.
 
-use raftlab_ask::{Example, Missing, NotFound, Quantifier, Question};
+use raftlab_actors::BoundsPart;
+use raftlab_ask::{Example, Limit, Missing, NotFound, Quantifier, Question};
 use raftlab_common::format::{counted, enumerated};
-use raftlab_guided::Covered;
+use raftlab_guided::{Covered, Extent};
 
 /// Says in a sentence or two what happens at the end of an example.
 pub(crate) fn ending(question: Question, example: &Example) -> String {
@@ -92,10 +93,95 @@ fn in_backticks(names: &[&str]) -> String {
     enumerated(names.iter().map(|name| format!("`{name}`")))
 }
 
-/// Names the largest numbers of servers and terms that a search has tried.
-pub(crate) fn extent(covered: &Covered) -> String {
-    let servers = counted(covered.servers_max, "server");
-    format!("up to {servers} and {}", counted(covered.term_max, "term"))
+/// The highest value that a limit has had in the worlds of a search.
+pub(crate) struct Highest {
+    pub value: u64,
+    /// Option that sets the limit.
+    pub option: &'static str,
+    /// The value in words, such as "6 commands".
+    words: String,
+}
+
+impl Highest {
+    /// Describes the limit with this `name` in the text form of bounds.
+    fn new(name: &'static str, value: u64, option: &'static str) -> Highest {
+        Highest {
+            value,
+            option,
+            words: in_words(BoundsPart::Limit(name, value)),
+        }
+    }
+
+    fn of(limit: Limit, extent: &Extent) -> Highest {
+        let count = |name, option| Highest::new(name, extent.limit(name).unwrap_or(0), option);
+        let size = |name, option| Highest::new(name, extent.limit(name).unwrap_or(1), option);
+        match limit {
+            Limit::Commands => count("commands", "--max-commands"),
+            Limit::Resends => count("resends", "--max-resends"),
+            Limit::Reads => count("reads", "--max-reads"),
+            Limit::Changes => count("changes", "--max-changes"),
+            Limit::Heartbeats => count("heartbeats", "--max-heartbeats"),
+            Limit::Retries => count("retries", "--max-retries"),
+            Limit::Announcements => count("announcements", "--max-announcements"),
+            Limit::Crashes => count("crashes", "--max-crashes"),
+            Limit::Transfers => count("transfers", "--max-transfers"),
+            Limit::Compactions => count("compactions", "--max-compactions"),
+            Limit::EntriesPerMessage => size("entries per message", "--max-entries"),
+            Limit::EntriesPerChunk => size("entries per chunk", "--max-chunk"),
+            Limit::Window => size("window", "--max-window"),
+            Limit::LeasePromise => Highest::new("promise", extent.lease_promise, "--lease-promise"),
+        }
+    }
+}
+
+/// Returns the limits of the searched worlds on what a question reads. That on servers comes first.
+pub(crate) fn limits(not_found: &NotFound<Covered>) -> Vec<Highest> {
+    let extent = &not_found.searched.extent;
+    let mut limits = vec![
+        Highest::new("servers", extent.servers as u64, "--servers"),
+        Highest::new("terms", extent.limit("terms").unwrap_or(0), "--max-term"),
+    ];
+    if let Some(timeouts) = extent.timeouts() {
+        limits.push(Highest::new("timeouts", timeouts, "--max-timeouts"));
+    }
+    limits.extend(
+        not_found
+            .limits
+            .iter()
+            .map(|limit| Highest::of(*limit, extent)),
+    );
+    limits
+}
+
+/// Names these `limits`: "up to 5 servers, 7 terms and 6 commands".
+pub(crate) fn extent(limits: &[Highest]) -> String {
+    let words = limits.iter().map(|limit| &limit.words);
+    format!("up to {}", enumerated(words))
+}
+
+/// Names the options that raise these `limits`.
+pub(crate) fn options(limits: &[Highest]) -> String {
+    enumerated(limits.iter().map(|limit| limit.option))
+}
+
+/// Puts one part of the bounds into words. For example, `crashes <= 1` becomes "1 crash".
+pub(crate) fn in_words(part: BoundsPart) -> String {
+    match part {
+        BoundsPart::Limit("crashes", 1) => "1 crash".into(),
+        BoundsPart::Limit("retries", 1) => "1 retry".into(),
+        BoundsPart::Limit("changes", count) => counted(count, "membership change"),
+        BoundsPart::Limit("compactions", count) => counted(count, "snapshot"),
+        BoundsPart::Limit(limit @ ("skew" | "window" | "first window" | "promise"), size) => {
+            format!("a {limit} of {size}")
+        }
+        BoundsPart::Limit(things, 1) => {
+            let thing = things.replace("entries", "entry");
+            format!("1 {}", thing.trim_end_matches('s'))
+        }
+        BoundsPart::Limit(things, count) => format!("{count} {things}"),
+        BoundsPart::Device(device) => format!("the {device}"),
+        BoundsPart::Setting(setting) => setting,
+    }
 }
 
 /// Says how far the search for a sequence has got. Returns `None` if the question is none.

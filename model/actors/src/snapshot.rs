@@ -19,8 +19,8 @@ use raftlab_core::{
 use crate::state_machine::renamed_value;
 
 /// Size of an applied entry in a Raft snapshot: one byte each for the term and the kind of payload, four for the payload.
-/// The index follows from the position. Two more bytes name the snapshot and its writer. The rest is padding, so
-/// that a window holds as many chunks as entries.
+/// The index follows from the position. Two more bytes name the snapshot and its writer, and one has the high bits of
+/// the term. The rest is padding, so that a window holds as many chunks as entries.
 #[expect(clippy::cast_possible_truncation, reason = "the constant is small")]
 pub const ENTRY_BYTES: usize = Entry::OVERHEAD_BYTES as usize;
 
@@ -175,9 +175,9 @@ fn encoded(entry: &Entry, marks: [u8; 2]) -> Vec<u8> {
         }
     };
 
-    let term = u8::try_from(entry.id.term.0).unwrap_or(u8::MAX);
-    let padding = [0; ENTRY_BYTES - WRITER_AT - 1];
-    [&[term, kind][..], &payload, &marks, &padding].concat()
+    let [term, high_term, ..] = entry.id.term.0.to_le_bytes();
+    let padding = [0; ENTRY_BYTES - WRITER_AT - 2];
+    [&[term, kind][..], &payload, &marks, &[high_term], &padding].concat()
 }
 
 /// Returns the entries that led to an encoded state.
@@ -208,6 +208,8 @@ fn decode_any(state: &[u8]) -> Vec<Entry> {
         let &[term, kind, a, b, c, d, ..] = bytes else {
             continue;
         };
+        let high_term = bytes.get(WRITER_AT + 1).copied().unwrap_or_default();
+        let term = u16::from_le_bytes([term, high_term]);
         entries.push(Entry {
             id: LogId::new(Term(term.into()), Index(index)),
             payload: decode_payload(kind, [a, b, c, d]),

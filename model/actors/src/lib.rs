@@ -95,10 +95,11 @@ pub use features::{Evidence, TakenStep};
 pub use host_bug::{HostBug, replaces};
 pub use meters::{Counters, Kind, MessageKinds};
 pub use property::{
-    CLAIMS, COMPACTION, Check, CheckResult, Class, CoreStep, DERIVED_STATE, LEADER_STAYS, LIVENESS,
-    Length, LongLogs, MEMBERSHIP, NO_PANIC, PROOF_OBLIGATIONS, PROPERTIES, Phase, Property, SERVES,
-    SERVES_DESPITE_FAULTS, SESSIONS, Schedule, Stopwatch, Timeouts, Tolerates, core_at_crash,
-    draw_faults, restart_meets_obligations, slug, stuck, timer_name,
+    BrokenGuarantee, CLAIMS, COMPACTION, Check, CheckResult, Class, CoreStep, DERIVED_STATE,
+    LEADER_STAYS, LIVENESS, Length, LongLogs, MEMBERSHIP, NO_PANIC, PROOF_OBLIGATIONS, PROPERTIES,
+    Phase, Property, SERVES, SERVES_DESPITE_FAULTS, SESSIONS, Schedule, Sequel, Stopwatch,
+    Timeouts, Tolerates, core_at_crash, draw_faults, restart_meets_obligations, slug, stuck,
+    timer_name,
 };
 pub use raftlab_engine::{catch_panic, located_panic_message, panic_message};
 pub use raftlab_proof::{ConfigScan, ProofObligation};

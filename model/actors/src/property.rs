@@ -3,6 +3,7 @@
 //! Each property is written once. All search engines check it, and so does the replay of journals from real processes.
 //! The four main ones are in `main_properties.rs`, and the functions behind the others are in `spec/`, by feature.
 
+mod guarantees;
 mod impossible;
 mod liveness;
 mod obligations;
@@ -12,11 +13,12 @@ use std::fmt;
 use raftlab_core::ServerId;
 use raftlab_proof::obligation;
 
+pub use self::guarantees::BrokenGuarantee;
 pub(crate) use self::impossible::ignores_impossible_cached;
 pub use self::liveness::timer_name;
 pub use self::liveness::{
     CLAIMS, LEADER_STAYS, LIVENESS, Length, LongLogs, Phase, SERVES, SERVES_DESPITE_FAULTS,
-    Schedule, Stopwatch, Timeouts, draw_faults, stuck,
+    Schedule, Sequel, Stopwatch, Timeouts, draw_faults, stuck,
 };
 pub use self::obligations::{core_at_crash, restart_meets_obligations};
 use crate::allowed::Allowed;

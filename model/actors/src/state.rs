@@ -644,6 +644,11 @@ impl State {
         all
     }
 
+    /// Returns the network, for a replay that keeps some of its messages elsewhere.
+    pub fn network_mut(&mut self) -> &mut Network<Message> {
+        &mut self.inner.network
+    }
+
     /// Returns the same world with its servers renamed. Used to test symmetry reduction, which itself renames only
     /// parts of a state.
     #[must_use]

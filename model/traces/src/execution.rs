@@ -1,6 +1,8 @@
 //! An execution, step by step: what each server did, and why. Traces record it, and the viewer draws it.
 
 mod damage;
+mod ending;
+mod forgotten;
 mod mistake;
 
 use raftlab_actors::{
@@ -8,17 +10,24 @@ use raftlab_actors::{
     Server, State, StepOutput, at, label,
 };
 use raftlab_common::format::counted;
-use raftlab_core::{Command, Flow, Index, Raft, Role, ServerId, Standing, Timer};
+use raftlab_core::{Command, Flow, Index, Log, LogId, Raft, Role, ServerId, Standing, Timer};
 use raftlab_viewer::stream::{EntryKind, Meaning};
 use stateright::Model;
 
 pub use self::damage::Damage;
+pub use self::ending::Ending;
+pub use self::forgotten::Forgotten;
 use crate::explain::{Reason, Weight, explain};
 use crate::stream::role;
+
+/// Maximum number of the entries of a log that one step shows. Otherwise long logs would make each step longer.
+pub(crate) const SHOWN_ENTRIES_MAX: usize = 40;
 
 /// An execution of the model.
 #[derive(Clone, Debug)]
 pub struct Execution {
+    /// Steps before `initial`. There are none, except in the replay of a long trace that is only drawn.
+    pub forgotten: Forgotten,
     /// State before the first step.
     pub initial: State,
     /// Steps in order.
@@ -49,11 +58,8 @@ pub struct Transition {
 }
 
 impl Transition {
-    /// Takes a step, which may have no effect.
-    fn new(model: &RaftModel, before: &State, action: Action) -> Transition {
-        let after = model
-            .next(before, action.clone())
-            .unwrap_or_else(|| before.clone());
+    /// Describes the step from `before` to `after`, which may have no effect.
+    fn new(model: &RaftModel, before: &State, action: Action, after: State) -> Transition {
         let done = model.explain(before, &action);
         let at = at(&action);
         let reasons = match &at {
@@ -120,6 +126,7 @@ impl Execution {
         let changes_configuration = model.setup().bounds.max_config_changes > 0;
         let describe = crate::stream::model_command;
         Execution {
+            forgotten: Forgotten::default(),
             initial,
             steps: Vec::new(),
             describe,
@@ -139,8 +146,8 @@ impl Execution {
     /// Takes one more step. Returns `None` if it is not possible.
     pub fn push(&mut self, model: &RaftModel, action: Action) -> Option<&Transition> {
         let before = self.last();
-        model.next(before, action.clone())?;
-        let mut step = Transition::new(model, before, action);
+        let after = model.next(before, action.clone())?;
+        let mut step = Transition::new(model, before, action, after);
         let setup = model.setup();
         if let Some(weakening) = setup.weakening {
             mistake::mark(&mut step, before, weakening, &model.intact());
@@ -180,35 +187,19 @@ impl Execution {
     pub fn continued_in(&self, model: &RaftModel, count: usize) -> Execution {
         let mut execution = self.clone();
         execution.steps.truncate(count);
-        let last = execution
-            .steps
-            .last_mut()
-            .map_or(&mut execution.initial, |step| &mut step.after);
+        let last = execution.last_mut();
         *last = model.adopt(last);
         execution
-    }
-
-    /// Describes how the last state violates `property`: by the damage to a client, if there is any.
-    pub fn ending(&self, property: &Property) -> Option<String> {
-        let why = self.violation(property)?;
-        Some(match self.damage() {
-            Some(Damage::TwoLeaders(_)) | None => why,
-            Some(damage) => damage.to_string(),
-        })
-    }
-
-    /// Returns the events after the last step that violate a liveness `property`. There are none for any other.
-    pub fn sequel(&self, property: &Property) -> Vec<String> {
-        let Check::Liveness(schedule) = property.check else {
-            return Vec::new();
-        };
-        let failure = schedule.run(&self.last().servers()).err();
-        failure.map_or_default(|(_, timeline)| timeline)
     }
 
     /// Returns the state after the last step.
     pub fn last(&self) -> &State {
         self.steps.last().map_or(&self.initial, |step| &step.after)
+    }
+
+    pub(crate) fn last_mut(&mut self) -> &mut State {
+        let last = self.steps.last_mut();
+        last.map_or(&mut self.initial, |step| &mut step.after)
     }
 
     /// Returns the [`logs`] of the last state.
@@ -288,7 +279,9 @@ impl Execution {
             lines.push(format!("{id} disk: {write}"));
         }
         if matches!(event, Event::Fault(fault) if fault.is_restart()) {
-            lines.push(format!("{id} restarts with {after}"));
+            let log = after.raft().log();
+            let line = format!("{id} restarts with {after}");
+            lines.push(line.replacen(&log.to_string(), &abridged(log), 1));
             lines.extend(surviving_state_machine(after));
         } else {
             lines.extend(changes(before.raft(), after.raft()));
@@ -336,6 +329,22 @@ pub fn log_text(log: &[u64]) -> String {
         "-".into()
     } else {
         terms.join(",")
+    }
+}
+
+/// Writes a log as the core does, but with `…` in place of all but its newest entries.
+pub(crate) fn abridged(log: &Log) -> String {
+    let older = log.entries().len().saturating_sub(SHOWN_ENTRIES_MAX);
+    if older == 0 {
+        return log.to_string();
+    }
+    let newest: Vec<_> = log.entries()[older..]
+        .iter()
+        .map(ToString::to_string)
+        .collect();
+    match log.base() {
+        LogId::ZERO => format!("[… {}]", newest.join(" ")),
+        base => format!("..{base} [… {}]", newest.join(" ")),
     }
 }
 
@@ -387,7 +396,8 @@ fn changes(before: &Raft, after: &Raft) -> Vec<String> {
     // Report changes of the log and of snapshots, and that the server has learned of its removal. `kept` are compacted
     // entries that a leader still keeps for slow followers, and `incoming` is the received part of a snapshot.
     if before.log() != after.log() {
-        lines.push(format!("{id} log {} ⇨ {}", before.log(), after.log()));
+        let [old, new] = [before.log(), after.log()].map(abridged);
+        lines.push(format!("{id} log {old} ⇨ {new}"));
     }
     if before.snapshot() != after.snapshot()
         && let Some(snapshot) = after.snapshot()

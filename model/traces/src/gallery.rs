@@ -40,7 +40,7 @@ pub use raftlab_counterexamples::STORIES;
 use raftlab_viewer::stream::{Detail, Stream};
 
 pub use crate::core_files::Code;
-use crate::execution::Execution;
+use crate::execution::{Ending, Execution};
 use crate::trace::{Trace, columns};
 pub use code::code;
 pub use index::index;
@@ -201,12 +201,28 @@ impl Trace {
 
     /// Returns the stream of `execution`, which is the [replay](Trace::replay) of this trace, with what the header says.
     pub fn stream(&self, execution: &Execution) -> Stream {
-        let mut stream = match (named(self.name("rule")), self.property().ok()) {
-            (Some(entry), Some(violated)) => entry.stream_of(execution, violated),
-            (_, violated) => execution.stream(&self.title, violated),
+        self.stream_to(execution, execution.ending(self.property().ok()).as_ref())
+    }
+
+    /// Returns the same as [`stream`](Trace::stream), for a caller that needs the `ending` itself.
+    pub fn stream_to(&self, execution: &Execution, ending: Option<&Ending>) -> Stream {
+        let violated = self.property().ok();
+        let mut stream = match (named(self.name("rule")), violated) {
+            (Some(entry), Some(violated)) => entry.stream_to(execution, violated, ending),
+            _ => execution.stream_to(&self.title, ending),
         };
-        stream.title.clone_from(&self.title);
-        stream.summary[0].clone_from(&self.title);
+
+        // The title tells of the trace's own property, but a broken guarantee comes first.
+        stream.title = match ending.zip(violated) {
+            Some((Ending { property, .. }, own)) if property.name != own.name => {
+                format!(
+                    "The guarantee “{}” is violated. {}",
+                    property.name, self.title
+                )
+            }
+            _ => self.title.clone(),
+        };
+        stream.summary[0].clone_from(&stream.title);
 
         // The header may also say what the search with the rule enabled has found.
         if let Some(with_rule) = Searched::parse(self, "rule on")
@@ -235,6 +251,19 @@ impl Counterexample {
 
     /// Returns the same as [`stream`](Counterexample::stream), but about any property.
     pub fn stream_of(&self, execution: &Execution, violated: &Property) -> Stream {
+        self.stream_to(
+            execution,
+            violated,
+            execution.ending(Some(violated)).as_ref(),
+        )
+    }
+
+    fn stream_to(
+        &self,
+        execution: &Execution,
+        about: &Property,
+        ending: Option<&Ending>,
+    ) -> Stream {
         let Counterexample {
             title,
             section,
@@ -242,16 +271,15 @@ impl Counterexample {
             instead,
             ..
         } = self;
-        let property = violated.name;
-        let mut stream = execution.stream(title, Some(violated));
+        let mut stream = execution.stream_to(title, ending);
 
-        // The stream has a verdict only if the property is violated.
-        let mut result = format!("“{property}” still holds.");
-        if let Some(badge) = &mut stream.verdict {
+        let mut result = format!("“{}” still holds.", about.name);
+        if let Some((badge, ending)) = stream.verdict.as_mut().zip(ending) {
             badge.name = Verdict::ViolatedAsExpected;
             result = format!(
-                "Without it, “{property}” is violated after {} steps.",
-                execution.steps.len()
+                "Without it, “{}” is violated after {} steps.",
+                ending.property.name,
+                ending.step.unwrap_or(execution.step_count())
             );
         }
 

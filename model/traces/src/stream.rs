@@ -17,12 +17,61 @@ use raftlab_viewer::stream::{
     Progress, Role, SCHEMA, ServerState, Stream, Violation,
 };
 
-use crate::execution::{Damage, Execution, server};
+use crate::execution::{Damage, Ending, Execution, SHOWN_ENTRIES_MAX, abridged, server};
 use crate::explain::{self, Reason, Weight};
 
+/// The events of the first steps of an execution.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Drawing {
+    initial: BTreeMap<String, ServerState>,
+    pub events: Vec<Event>,
+    /// The viewer refers to messages by ids, which the model does not have. So each message gets an id when it is sent,
+    /// and a delivery or a loss refers to the latest equal message on the same link.
+    ids: BTreeMap<(ServerId, ServerId, core::Message), u64>,
+    next_id: u64,
+}
+
+impl Drawing {
+    /// Adds the first `count` steps of an `execution`, which begins where this drawing ends.
+    pub fn add(&mut self, execution: &Execution, count: usize) {
+        if self.events.is_empty() {
+            self.initial = execution.states(&execution.initial);
+        }
+
+        for (index, step) in execution.steps[..count].iter().enumerate() {
+            let mut event = execution.event(index, self.events.len() as u64 + 1);
+            let id_of = |src, dst, message: &core::Message| {
+                let key = (server_id(src), server_id(dst), message.clone());
+                self.ids.get(&key).copied()
+            };
+            match &step.action {
+                Action::Deliver { src, dst, msg } => event.delivered = id_of(*src, *dst, msg),
+                Action::Drop(lost) => event.dropped = id_of(lost.src, lost.dst, &lost.msg),
+                _ => {}
+            }
+            if let Some((from, _)) = step.at {
+                for (to, sent) in &step.done.sent {
+                    self.ids.insert((from, *to, sent.clone()), self.next_id);
+                    event.sent.push(message(self.next_id, from, *to, sent));
+                    self.next_id += 1;
+                }
+            }
+            self.events.push(event);
+        }
+    }
+}
+
 impl Execution {
-    /// Returns the execution as a stream. If its last state violates `property`, the stream says how.
-    pub fn stream(&self, title: &str, property: Option<&Property>) -> Stream {
+    /// Returns an execution that is `about` a property as a stream, with its [`ending`](Execution::ending) if it has one.
+    pub fn stream(&self, title: &str, about: Option<&Property>) -> Stream {
+        self.stream_to(title, self.ending(about).as_ref())
+    }
+
+    /// Returns the same as [`stream`](Execution::stream), for a caller that needs the `ending` itself.
+    pub fn stream_to(&self, title: &str, ending: Option<&Ending>) -> Stream {
+        let mut drawing = self.forgotten.drawing.clone();
+        drawing.add(self, self.steps.len());
+
         let mut stream = Stream {
             schema: SCHEMA.to_string(),
             title: title.to_string(),
@@ -33,49 +82,21 @@ impl Execution {
                 .iter()
                 .map(|server| server.raft().id().to_string())
                 .collect(),
-            initial: self.states(&self.initial),
+            initial: drawing.initial,
+            events: drawing.events,
             ..Stream::default()
         };
-
-        // The viewer refers to messages by ids, which the model does not have. So each message gets an id when it is
-        // sent, and a delivery or a loss refers to the latest equal message on the same link.
-        let mut ids = BTreeMap::new();
-        let mut next_id = 0;
-        for (index, step) in self.steps.iter().enumerate() {
-            let mut event = self.event(index);
-            let id_of =
-                |src, dst, message| ids.get(&(server_id(src), server_id(dst), message)).copied();
-            match &step.action {
-                Action::Deliver { src, dst, msg } => event.delivered = id_of(*src, *dst, msg),
-                Action::Drop(lost) => event.dropped = id_of(lost.src, lost.dst, &lost.msg),
-                _ => {}
-            }
-            if let Some((from, _)) = step.at {
-                for (to, sent) in &step.done.sent {
-                    ids.insert((from, *to, sent), next_id);
-                    event.sent.push(message(next_id, from, *to, sent));
-                    next_id += 1;
-                }
-            }
-            stream.events.push(event);
-        }
-
-        if let Some(property) = property {
-            self.add_violation(&mut stream, property);
+        if let Some(ending) = ending {
+            self.add_violation(&mut stream, ending);
         }
         stream.annotated()
     }
 
-    /// Converts step `index` into an event for the viewer: what has changed, why, and whether the step stands out.
+    /// Converts step `index` into the event with this `number`: what has changed, why, and whether the step stands out.
     /// The caller adds the messages, because their ids depend on the earlier steps.
-    fn event(&self, index: usize) -> Event {
+    fn event(&self, index: usize, number: u64) -> Event {
         let step = &self.steps[index];
         let before = self.before(index);
-
-        // An event lists only the servers that have changed.
-        let old = self.states(before);
-        let mut after = self.states(&step.after);
-        after.retain(|name, state| old[name] != *state);
 
         // The event also carries the step's text, as a trace prints it.
         let mut output = vec![format!("> {}", step.label)];
@@ -84,7 +105,7 @@ impl Execution {
         // Start with the event for the loss of a message, the only step in which no server takes part. For any other
         // step, kind and label are replaced below.
         let mut event = Event {
-            at: index as u64 + 1,
+            at: number,
             kind: Kind::Drop,
             label: step.label.clone(),
             because: informative(&step.reasons),
@@ -92,7 +113,6 @@ impl Execution {
             mistake: step.mark(),
             is_explained: true,
             output,
-            after,
             ..explained(&step.reasons)
         };
         let Some((id, input)) = &step.at else {
@@ -101,6 +121,13 @@ impl Execution {
 
         let was = server(before, *id);
         let is = server(&step.after, *id);
+
+        // An event lists a server only if it has changed.
+        let shown = self.state(is);
+        if shown != self.state(was) {
+            event.after.insert(id.to_string(), shown);
+        }
+
         (event.kind, event.label) = explain::describe(*id, input);
         event.server = Some(id.to_string());
         event.notation = Some(match input {
@@ -134,9 +161,10 @@ impl Execution {
 
         // Mark the steps that stand out: a fault, a won election, and a commitIndex that is higher than that of any
         // server before the step.
-        let is_first_to_commit = old
-            .values()
-            .all(|other| other.commit < is.raft().commit().0);
+        let is_first_to_commit = before
+            .servers()
+            .iter()
+            .all(|other| other.raft().commit() < is.raft().commit());
         event.mark = match input {
             model::Event::Fault(_) => Some(Mark::Fault),
             _ if is.raft().is_leader() && !was.raft().is_leader() => Some(Mark::Election),
@@ -146,57 +174,36 @@ impl Execution {
         event
     }
 
-    /// Adds to the stream how the last state violates `property`, if it does: the last event gets the violation, and
-    /// the stream gets a verdict and a closing sentence.
-    fn add_violation(&self, stream: &mut Stream, property: &Property) {
-        let Some(why) = self.ending(property) else {
-            return;
-        };
-
-        // If the violation is not between two servers, blame the one that took the last step.
-        let last_server = self
-            .steps
-            .last()
-            .and_then(|step| step.at.as_ref())
-            .map(|(id, _)| vec![*id]);
-        let involved = property
-            .violating_pair(&self.last().servers())
-            .map(Vec::from)
-            .or(last_server);
-        let servers = involved.iter().flatten().map(ToString::to_string).collect();
-        let mut violation = Violation {
-            property: property.name.to_string(),
-            text: why.clone(),
-            servers,
-        };
-
-        // A liveness property is violated by the events that follow the last state (the sequel), and by no server in
-        // particular. Other properties have no sequel.
-        stream.sequel = self.sequel(property);
-        if property.is_liveness() {
-            violation.text = format!("after the events that follow, {why}");
-            violation.servers.clear();
+    /// Adds an `ending` to the stream: its event gets the violation, and the stream gets a verdict and a closing sentence.
+    fn add_violation(&self, stream: &mut Stream, ending: &Ending) {
+        let Ending { property, why, .. } = ending;
+        stream.sequel.clone_from(&ending.sequel);
+        if !stream.sequel.is_empty() {
             stream.details.push(Detail {
                 is_open: true,
                 ..Detail::new("After the last step", stream.sequel.clone())
             });
         }
 
-        // Attach the violation to the last event; there is none if the initial state violates the property. The viewer
-        // shows one comparison (a decision) for each event. For a stale read or a lost entry, it shows the committed
-        // entry that is missing, in place of what the server has compared.
-        if let Some(last) = stream.events.last_mut() {
-            let states = self.states(self.last());
-            let missing_entry = match self.damage() {
-                Some(Damage::StaleRead { server, .. }) => {
-                    decision::of_stale_read(&server.to_string(), &states)
-                }
-                _ if property.name == LEADER_COMPLETENESS.name => decision::of_lost_entry(&states),
-                _ => None,
+        // There is no event if the initial state violates the property.
+        let step = ending.step.unwrap_or(self.step_count());
+        if let Some(event) = stream.events[..step].last_mut() {
+            let mut violation = Violation {
+                property: property.name.to_string(),
+                text: why.clone(),
+                // The events of the sequel are not those of any server in particular.
+                servers: Vec::from_iter(ending.step.and(event.server.clone())),
             };
-            last.decision = missing_entry.or(last.decision.take());
-            last.mark = Some(Mark::Violation);
-            last.violation = Some(violation);
+            if property.is_liveness() {
+                violation.text = format!("after the events that follow, {why}");
+            } else if ending.step == Some(self.step_count()) {
+                if let Some(pair) = property.violating_pair(&self.last().servers()) {
+                    violation.servers = pair.iter().map(ToString::to_string).collect();
+                }
+                event.decision = self.missing_entry(property).or(event.decision.take());
+            }
+            event.mark = Some(Mark::Violation);
+            event.violation = Some(violation);
         }
 
         let violated = self.broken_obligation(property).unwrap_or(property.name);
@@ -205,23 +212,47 @@ impl Execution {
             text: violated.to_string(),
         });
         stream.summary.push(format!("{why}."));
-        stream.ending = Some(why);
+        stream.ending = Some(why.clone());
     }
 
-    /// Returns the states of all servers, by name, with their whole logs.
+    /// Returns the committed entry that is missing after a stale read or a lost entry in the last step. The viewer shows
+    /// one comparison (a decision) for each event, and this one replaces what the server has compared.
+    fn missing_entry(&self, violated: &Property) -> Option<decision::Decision> {
+        let states = self.states(self.last());
+        match self.damage() {
+            Some(Damage::StaleRead { server, .. }) => {
+                decision::of_stale_read(&server.to_string(), &states)
+            }
+            _ if violated.name == LEADER_COMPLETENESS.name => decision::of_lost_entry(&states),
+            _ => None,
+        }
+    }
+
+    /// Returns the states of all servers, by name.
     pub fn states(&self, state: &State) -> BTreeMap<String, ServerState> {
-        let named = |server: &Server| {
-            let mut shown = recent_state(server, usize::MAX, self.describe);
-            shown.disk.log = server.disk.log.to_string();
-            shown.snapshot_contents = server.raft().snapshot().map(|snapshot| {
-                let entries = model::decode_state(&snapshot.reference);
-                let entries: Vec<_> = entries.iter().map(ToString::to_string).collect();
-                format!("up to {} holds [{}]", snapshot.last, entries.join(" "))
-            });
-            (server.raft().id().to_string(), shown)
-        };
+        let named = |server: &Server| (server.raft().id().to_string(), self.state(server));
         state.servers().into_iter().map(named).collect()
     }
+
+    /// Returns the state of a server. Of a long log or snapshot, it has only the newest entries.
+    fn state(&self, server: &Server) -> ServerState {
+        let mut shown = recent_state(server, SHOWN_ENTRIES_MAX, self.describe);
+        shown.executed = newest(&shown.executed);
+        shown.disk.log = abridged(&server.disk.log);
+        shown.snapshot_contents = server.raft().snapshot().map(|snapshot| {
+            let entries = newest(&model::decode_state(&snapshot.reference));
+            format!("up to {} holds [{}]", snapshot.last, entries.join(" "))
+        });
+        shown
+    }
+}
+
+/// Returns the texts of the last items of a list, after `…` if there are others.
+fn newest(items: &[impl Display]) -> Vec<String> {
+    let older = items.len().saturating_sub(SHOWN_ENTRIES_MAX);
+    let gap = (older > 0).then(|| "…".to_string());
+    let texts = items[older..].iter().map(ToString::to_string);
+    gap.into_iter().chain(texts).collect()
 }
 
 /// Returns the sentences of those reasons that say more than the event and the state do.

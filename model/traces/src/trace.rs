@@ -7,7 +7,9 @@
 //! reworded or left out.
 
 mod parse;
+mod redefined;
 mod replay;
+mod shelf;
 
 use std::fmt;
 
@@ -15,12 +17,16 @@ use raftlab_actors::{Bounds, NO_PANIC, Property, Setup};
 use raftlab_common::faults::Faults;
 use raftlab_common::{Failure, suggest};
 
+pub use self::redefined::redefinition;
 pub use self::replay::{Outcome, Replay};
 use crate::execution::{Execution, Transition, Violation, log_text};
 use crate::gallery;
 
 /// Version of the format. Traces with another version are rejected.
 pub const FORMAT: &str = "1";
+
+/// Maximum number of steps of a trace that is read.
+pub const STEPS_MAX: usize = 10_000;
 
 /// A trace.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -179,10 +185,18 @@ impl Trace {
     /// Returns this header with the steps and the ending of an execution.
     #[must_use]
     pub fn with_steps(self, execution: &Execution, property: &Property) -> Trace {
+        let ending = execution.ending(Some(property));
+        let (sequel, why) = ending.map_or_default(|ending| {
+            if ending.property.name == property.name {
+                return (ending.sequel, ending.why);
+            }
+            let why = format!("“{}” is violated: {}", ending.property.name, ending.why);
+            (ending.sequel, why)
+        });
         Trace {
             steps: record(execution),
-            sequel: execution.sequel(property),
-            why: execution.ending(property).unwrap_or_default(),
+            sequel,
+            why,
             ..self
         }
     }

@@ -225,9 +225,18 @@ fn has_log(server: &ServerState) -> bool {
     !server.log.is_empty() || server.snapshot.is_some()
 }
 
-/// Describes a log: `[1@1 2@1:x=1]`, or `..2 [3@1]` after a snapshot up to index 2.
+/// Describes a log: `[1@1 2@1:x=1]`, or `..2 [3@1]` after a snapshot up to index 2. `…` stands for entries that the
+/// stream has left out.
 fn log(server: &ServerState) -> String {
-    let entries: Vec<_> = server.log.iter().map(ToString::to_string).collect();
+    let mut entries = Vec::new();
+    let mut previous = server.snapshot.unwrap_or(0);
+    for entry in &server.log {
+        if entry.index > previous + 1 {
+            entries.push("…".to_string());
+        }
+        entries.push(entry.to_string());
+        previous = entry.index;
+    }
     let entries = entries.join(" ");
     match server.snapshot {
         Some(index) => format!("..{index} [{entries}]"),

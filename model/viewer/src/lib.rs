@@ -13,6 +13,7 @@ pub mod overview;
 pub mod quorum;
 pub mod stream;
 
+use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
 use crate::stream::Stream;
@@ -99,20 +100,36 @@ pub fn page(stream: &Stream) -> String {
 /// steps and says so, because the last ones show what went wrong. The very last one always stays.
 pub fn page_within(mut stream: Stream, bytes_max: usize) -> String {
     let original_notes = stream.notes.clone();
+    let mut too_many = stream.events.len() - fitting_events(&stream, bytes_max);
     loop {
+        if too_many > 0 {
+            skip_events(&mut stream, too_many);
+            let last_skipped = stream.events[0].at - 1;
+            stream.notes = vec![format!(
+                "Steps 1 to {last_skipped} are not shown, to keep this page small."
+            )];
+            stream.notes.extend_from_slice(&original_notes);
+        }
+
         let page = page(&stream);
         let steps = stream.events.len();
         if page.len() < bytes_max || steps < 2 {
             return page;
         }
-
-        skip_events(&mut stream, steps.div_ceil(10));
-        let last_skipped = stream.events[0].at - 1;
-        stream.notes = vec![format!(
-            "Steps 1 to {last_skipped} are not shown, to keep this page small."
-        )];
-        stream.notes.extend_from_slice(&original_notes);
+        too_many = steps.div_ceil(10);
     }
+}
+
+/// Returns how many of the last events it takes to fill `bytes_max` bytes. No page of that size has more.
+fn fitting_events(stream: &Stream, bytes_max: usize) -> usize {
+    let mut bytes = 0;
+    for (count, event) in (1..).zip(stream.events.iter().rev()) {
+        bytes += serde_json::to_string(event).map_or(0, |json| json.len());
+        if bytes >= bytes_max {
+            return count;
+        }
+    }
+    stream.events.len()
 }
 
 /// Removes the first `count` events, and makes the state after them the initial one.
@@ -122,13 +139,11 @@ fn skip_events(stream: &mut Stream, count: usize) {
         stream.in_flight.extend(event.sent);
     }
 
-    let is_delivered = |id| {
-        stream
-            .events
-            .iter()
-            .any(|event| event.delivered == Some(id))
-    };
-    stream.in_flight.retain(|message| is_delivered(message.id));
+    let events = stream.events.iter();
+    let delivered: BTreeSet<_> = events.filter_map(|event| event.delivered).collect();
+    stream
+        .in_flight
+        .retain(|message| delivered.contains(&message.id));
 }
 
 /// Returns a `<script type="importmap">` element that contains the viewer's modules and `others`.

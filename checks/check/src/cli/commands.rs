@@ -143,6 +143,8 @@ pub enum Command {
     #[command(after_help = LOGS_EXAMPLES)]
     Logs(LogsArgs),
     /// Replay a recorded counterexample and draw it
+    ///
+    /// Every step is also checked against all guarantees. A trace can have up to 10,000 steps.
     Replay(ReplayArgs),
     /// Browse states and counterexamples in stateright's web Explorer
     ///

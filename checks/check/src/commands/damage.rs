@@ -1,7 +1,7 @@
 //! The second search of `check run`: after a broken internal invariant or liveness property, it looks for a broken
 //! guarantee, or else for a stuck cluster. See [`Plan::damage`].
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use raftlab_actors::{Class, Property};
 use raftlab_common::{Failure, Verdict};
@@ -10,7 +10,7 @@ use raftlab_suites::samples::Subject;
 use raftlab_terminal::WriteOut;
 use raftlab_terminal::console::{labeled_command, wrap_words};
 use raftlab_terminal::rundir::RunDir;
-use raftlab_traces::execution::Violation;
+use raftlab_traces::execution::{Ending, Violation};
 use raftlab_traces::gallery::Counterexample;
 use raftlab_traces::trace::{NO_RULE, Trace};
 use raftlab_viewer::overview::Part;
@@ -44,9 +44,10 @@ pub(super) struct DamageReport {
 }
 
 /// Searches for the damage, which clients would notice, if the `results` have a violation, but none of a guarantee.
-/// Prints what it finds.
+/// Prints what it finds. `trace` is the path of that violation.
 pub(super) fn after(
     results: &Results,
+    trace: Option<&Path>,
     dir: &RunDir,
     context: &Context,
 ) -> Result<Option<DamageReport>, Failure> {
@@ -56,11 +57,44 @@ pub(super) fn after(
     else {
         return Ok(None);
     };
+
     // Our own core makes progress, unless the world lacks a feature that the property needs.
     let is_our_core = results.plan.changed_files().is_empty() && results.plan.without.is_none();
-    if class == Class::Progress && is_our_core {
-        return Ok(None);
-    }
+    let mut report = match results.violation().and_then(Violation::broken_guarantee) {
+        // The execution that was shown breaks a guarantee itself.
+        Some(ending) => DamageReport {
+            explanation: format!(
+                "{} is violated: {}",
+                quoted_name(ending.property.name),
+                ending.why
+            ),
+            ..DamageReport::of_execution(&ending, trace)
+        },
+        None if class == Class::Progress && is_our_core => return Ok(None),
+        None => search(results, class, name, dir, context)?,
+    };
+
+    let key = if class == Class::Invariant {
+        "invariant"
+    } else {
+        "liveness"
+    };
+    report.json[key] = name.into();
+    context.print(
+        WriteOut::Simple,
+        &format!("{}\tdamage\t{}\n", Verdict::Violated, report.explanation),
+    );
+    Ok(Some(report))
+}
+
+/// Makes the second search, after the `results` have shown that the property with this `class` and `name` is broken.
+fn search(
+    results: &Results,
+    class: Class,
+    name: &str,
+    dir: &RunDir,
+    context: &Context,
+) -> Result<DamageReport, Failure> {
     let stuck = results
         .violation()
         .filter(|found| found.property.is_about_stuck_cluster());
@@ -91,17 +125,7 @@ pub(super) fn after(
         (Some(Violation { why, .. }), None) => format!("{why}. {found}"),
         (None, _) => format!("the {} “{name}” is broken. {found}", noun(class)),
     };
-    let key = if class == Class::Invariant {
-        "invariant"
-    } else {
-        "liveness"
-    };
-    report.json[key] = name.into();
-    context.print(
-        WriteOut::Simple,
-        &format!("{}\tdamage\t{}\n", Verdict::Violated, report.explanation),
-    );
-    Ok(Some(report))
+    Ok(report)
 }
 
 /// Returns the name of a guarantee that the first search or that for the `damage` has found to be broken.
@@ -123,6 +147,18 @@ impl DamageReport {
             json: json!({"ending": ending}),
             guarantee: None,
             trace: None,
+        }
+    }
+
+    /// Creates the report of an execution with this `ending`, which is saved as `trace`.
+    fn of_execution(ending: &Ending<'static>, trace: Option<&Path>) -> DamageReport {
+        let name = ending.property.name;
+        let guarantee = ending.is_of_guarantee().then_some(name);
+        DamageReport {
+            explanation: format!("This breaks {}", quoted_name(name)),
+            json: json!({"ending": "guarantee broken", "guarantee": guarantee, "trace": trace}),
+            guarantee,
+            trace: trace.map(Path::to_path_buf),
         }
     }
 
@@ -196,11 +232,14 @@ fn print_result(
     };
 
     let mut report = match found {
-        Some(found) if found.violation.property.is_liveness() => DamageReport {
-            explanation: format!("{}. But {}", no_guarantee.explanation, found.violation.why),
-            ..print_found(found, plan, dir, context)?
-        },
-        Some(found) => print_found(found, plan, dir, context)?,
+        Some(found) => {
+            let mut report = print_found(found, plan, dir, context)?;
+            if report.guarantee.is_none() {
+                report.explanation =
+                    format!("{}. But {}", no_guarantee.explanation, found.violation.why);
+            }
+            report
+        }
         None => print_not_found(no_guarantee, result, plan, stuck.is_some(), context),
     };
 
@@ -227,7 +266,6 @@ fn print_found(
     context: &Context,
 ) -> Result<DamageReport, Failure> {
     let Found { bounds, violation } = found;
-    let property = violation.property;
     let rule = plan.without.map_or(NO_RULE, |rule| rule.name);
     let trace = Trace::new(rule, violation, bounds, "the search for the damage")?;
 
@@ -235,25 +273,25 @@ fn print_found(
     let execution = trace
         .replay()
         .map_err(|error| Failure::internal(error.to_string()))?;
-    let page = page_within(trace.stream(&execution), BYTES_MAX);
+    let ending = execution.ending(Some(violation.property));
+    let ending = ending.ok_or_else(|| Failure::internal("the replay shows no damage"))?;
+    let page = page_within(trace.stream_to(&execution, Some(&ending)), BYTES_MAX);
     let path = dir.write_together(FILE_STEM, &[("trace", &trace.to_string()), ("html", &page)])?;
 
-    let conclusion = format!("This breaks {}", quoted_name(property.name));
-    let title = format!("{conclusion}: {}.", property.statement);
+    let mut report = DamageReport::of_execution(&ending, Some(&path));
+    report.json["bounds"] = json!(bounds);
+
+    let title = format!("{}: {}.", report.explanation, ending.property.statement);
     let text = [
-        picture(&execution.stream(&title, Some(property)), &context.console),
+        picture(
+            &execution.stream_to(&title, Some(&ending)),
+            &context.console,
+        ),
         format!("\n{}\n", listed("world", &[bounds.to_string()])),
         places(plan.without),
         replay_command(&path),
     ];
     context.print(WriteOut::Table, &text.concat());
-
-    let mut report = DamageReport::new("guarantee broken", conclusion);
-    report.guarantee = (!property.is_liveness()).then_some(property.name);
-    report.json["guarantee"] = report.guarantee.into();
-    report.json["bounds"] = json!(bounds);
-    report.json["trace"] = json!(path);
-    report.trace = Some(path);
     Ok(report)
 }
 

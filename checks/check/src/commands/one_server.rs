@@ -44,7 +44,7 @@ pub(super) fn run(plan: &Plan, context: &Context) -> Result<u8, Failure> {
         }
     }
 
-    let damage = damage::after(&results, &dir, context)?;
+    let damage = damage::after(&results, trace.as_deref(), &dir, context)?;
     if let Some(guarantee) = damage::broken_guarantee(&results, damage.as_ref()) {
         context.print(WriteOut::Table, &overruling_line(guarantee, console));
     }

@@ -3,14 +3,16 @@
 use std::io::IsTerminal;
 use std::path::{Path, PathBuf};
 
+use raftlab_actors::Property;
 use raftlab_ask::{Quantifier, Question};
 use raftlab_common::format::counted;
 use raftlab_common::untrusted::printable;
 use raftlab_common::{Failure, exit};
 use raftlab_terminal::console::wrap_words;
 use raftlab_terminal::{WriteOut, written};
+use raftlab_traces::execution::Ending;
 use raftlab_traces::gallery;
-use raftlab_traces::trace::{Outcome, Replay, Trace, TraceError, logs_text};
+use raftlab_traces::trace::{Outcome, Replay, Trace, TraceError, logs_text, redefinition};
 use raftlab_viewer::draw::{self, Selection};
 use raftlab_viewer::stream::Stream;
 use raftlab_viewer::{BYTES_MAX, page_within};
@@ -27,6 +29,8 @@ struct Replayed {
     outcome: Outcome,
     /// The outcome as a sentence without its full stop.
     conclusion: String,
+    /// Name of a guarantee that the replay breaks.
+    guarantee: Option<&'static str>,
     stream: Stream,
 }
 
@@ -52,6 +56,7 @@ pub(super) fn replay(args: &ReplayArgs, context: &Context) -> Result<u8, Failure
         outcome,
         conclusion,
         mut stream,
+        ..
     } = replayed.map_err(|error| Failure::in_file(&args.file, error))?;
     let steps = trace.steps.len();
     if let Some(to) = args.to
@@ -110,30 +115,37 @@ impl Replayed {
             execution,
             mut outcome,
         } = trace.attempt()?;
-        let mut stream = trace.stream(&execution);
-        let steps = counted(execution.steps.len(), "step");
-        let property = trace.name("violates");
+        let property = trace.property().ok();
+        let ending = execution.ending(property);
+        let mut stream = trace.stream_to(&execution, ending.as_ref());
+        let steps = counted(execution.step_count(), "step");
+        let name = trace.name("violates");
 
         let mut conclusion = match (&outcome, Question::of_trace(&trace)) {
             (Outcome::Impossible(error), _) => format!("{} (line {})", error.reason, error.line),
             (Outcome::NoLongerOccurs, _) => {
-                format!("the violation no longer occurs: “{property}” holds after {steps}")
+                let change = property.and_then(redefinition);
+                let doubt = change.map_or_default(|change| {
+                    format!(". {change}. That can be the cause if the trace is older")
+                });
+                format!("the violation no longer occurs: “{name}” holds after {steps}{doubt}")
             }
-            _ if trace.property().is_ok() => {
-                format!("the violation of “{property}” still occurs, after {steps}")
+            (Outcome::Outdated, _) => outdated(&trace, property, &steps),
+            _ if property.is_some() => {
+                format!("the violation of “{name}” still occurs, after {steps}")
             }
             (_, None) => format!("after {steps}, {}", logs_text(&execution)),
             (_, Some(question)) => {
                 if let Some(explanation) = question.explain(&execution) {
                     // The page of an answer says it, and opens at the state that shows it.
-                    let ending = question.ending(&explanation);
+                    let end = question.ending(&explanation);
                     let answer = answer(question, explanation.error.is_some(), &trace);
                     stream.summary = vec![
                         format!("{answer}: {}", trace.title),
-                        format!("In the end, {ending}."),
+                        format!("In the end, {end}."),
                     ];
                     stream.focus = Some(execution.steps.len() as u64);
-                    format!("after {steps}, {ending}")
+                    format!("after {steps}, {end}")
                 } else {
                     outcome = Outcome::NoLongerOccurs;
                     "the steps are possible, but they no longer answer the question".into()
@@ -141,8 +153,22 @@ impl Replayed {
             }
         };
 
+        let broken = ending.filter(Ending::is_of_guarantee);
+        if let Some(broken) = broken
+            .as_ref()
+            .filter(|broken| broken.property.name != name)
+        {
+            let when = broken.step.map_or("after the last step".into(), |step| {
+                format!("in step {step}")
+            });
+            let guarantee = broken.property.name;
+            conclusion = format!(
+                "the guarantee “{guarantee}” is violated {when}. Apart from that, {conclusion}"
+            );
+        }
+
         if outcome != Outcome::Reproduced {
-            if trace.stated_steps != Some(trace.steps.len()) {
+            if !trace.is_complete() {
                 conclusion += ". But the file may be incomplete: it has no `end` line with its number of steps";
             }
             // The title and the summary of the trace tell of what has not happened now.
@@ -156,9 +182,23 @@ impl Replayed {
             trace,
             outcome,
             conclusion,
+            guarantee: broken.map(|broken| broken.property.name),
             stream,
         })
     }
+}
+
+/// Says what has changed, if the `property` of a trace holds after its `steps` although its rule is still disabled.
+fn outdated(trace: &Trace, property: Option<&Property>, steps: &str) -> String {
+    let name = trace.name("violates");
+    let rule = trace.name("rule");
+    let change = property.and_then(redefinition).unwrap_or(
+        "So the core, the check of this property or the steps have changed since the trace was written",
+    );
+    format!(
+        "“{name}” holds after {steps}, although the rule {rule} is still disabled. {change}. \
+         For a new trace, run `check weaken {rule}`"
+    )
 }
 
 /// Returns the answer that the `trace` of a `question` gives, in a few words.
@@ -184,14 +224,17 @@ fn report_json(replayed: Result<Replayed, TraceError>, context: &Context) -> u8 
             trace,
             outcome,
             conclusion,
+            guarantee,
             ..
         }) => json!({
             "rule": trace.name("rule"),
             "property": trace.name("violates"),
+            "guarantee": guarantee,
             "steps": trace.steps.len(),
             "outcome": match outcome {
                 Outcome::Reproduced => "still occurs",
                 Outcome::NoLongerOccurs => "no longer occurs",
+                Outcome::Outdated => "outdated",
                 Outcome::Impossible(_) => "step not possible",
             },
             "error": (!is_reproduced).then_some(conclusion),

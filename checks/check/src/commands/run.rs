@@ -50,7 +50,7 @@ fn run_and_report(plan: &Plan, has_hidden_limit: bool, context: &Context) -> Res
     let survey = plan.survey();
     let mut results = context.run(plan)?;
     let mut trace = show(&results, &dir, context)?;
-    let mut damage = damage::after(&results, &dir, context)?;
+    let mut damage = damage::after(&results, trace.as_deref(), &dir, context)?;
 
     // A harmless violation has cut the other searches short. They may still find damage, or more that is harmless.
     let is_harmless = damage.as_ref().is_some_and(DamageReport::is_harmless);
@@ -71,7 +71,7 @@ fn run_and_report(plan: &Plan, has_hidden_limit: bool, context: &Context) -> Res
         is_too_large = surveyed.has_outgrown_the_state_limit();
         if surveyed.broken().is_some() {
             trace = show(&surveyed, &dir, context)?;
-            damage = damage::after(&surveyed, &dir, context)?;
+            damage = damage::after(&surveyed, trace.as_deref(), &dir, context)?;
             results = surveyed;
         }
     }

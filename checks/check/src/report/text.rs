@@ -49,6 +49,8 @@ pub(crate) fn counterexample(
     without: Option<&Counterexample>,
     console: &Console,
 ) -> String {
+    let ending = execution.ending(Some(property));
+    let property = ending.as_ref().map_or(property, |ending| ending.property);
     let title = match execution.broken_obligation(property) {
         Some(name) => format!("The proof obligation “{name}” is violated."),
         None => format!(
@@ -57,7 +59,7 @@ pub(crate) fn counterexample(
             property.name
         ),
     };
-    let stream = execution.stream(&title, Some(property));
+    let stream = execution.stream_to(&title, ending.as_ref());
     let picture = picture(&stream, console);
 
     let mut last_step = Vec::new();

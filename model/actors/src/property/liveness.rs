@@ -46,7 +46,7 @@ pub use self::long_logs::LongLogs;
 use self::run::Run;
 pub use self::stopwatch::{Stopwatch, timer_name};
 pub use self::table::LIVENESS;
-use super::{CheckResult, Tolerates};
+use super::{BrokenGuarantee, CheckResult, NO_PANIC, Property, Tolerates};
 use crate::server::Server;
 
 /// A function that checks the result of a schedule. It receives the servers at the end of each phase.
@@ -59,6 +59,17 @@ pub struct Schedule {
     pub phases: &'static [Phase],
     /// What the schedule demands besides that each phase ends. `None` if it is a special case of the [`CLAIMS`].
     pub goal: Option<Goal>,
+}
+
+/// What happens in a schedule that is shown.
+#[derive(Debug, Default)]
+pub struct Sequel {
+    /// Events, in words.
+    pub events: Vec<String>,
+    /// What is wrong at the end, if anything is.
+    pub failure: Option<String>,
+    /// The first guarantee that one of its steps breaks.
+    pub broken: Option<BrokenGuarantee>,
 }
 
 /// A period in which the faults do not change.
@@ -140,22 +151,36 @@ impl Schedule {
         finish(&mut Run::default(), self.phases, self.goal, servers)
     }
 
-    /// Runs the schedule as [`holds`](Schedule::holds) does.
-    ///
-    /// # Errors
-    ///
-    /// Returns what is wrong at the end, and the events that lead there.
-    pub fn run(&self, servers: &[&Server]) -> Result<(), (String, Vec<String>)> {
-        let mut run = Run::with_timeline();
-        finish(&mut run, self.phases, self.goal, servers).map_err(|why| (why, run.into_timeline()))
+    /// Runs the schedule as [`holds`](Schedule::holds) does, but also records its events, and checks the guarantees in
+    /// each of its steps. That is too slow for a search.
+    pub fn run(&self, servers: &[&Server]) -> Sequel {
+        let mut run = Run::observing(servers);
+        let ended = finish_or_panic(&mut run, self.phases, self.goal, servers);
+        let panic = ended.clone().err().zip(Property::named(NO_PANIC));
+        let panic = panic.map(|(why, guarantee)| BrokenGuarantee { guarantee, why });
+        Sequel {
+            broken: run.broken_guarantee().or(panic),
+            failure: ended.flatten().err(),
+            events: run.into_timeline(),
+        }
     }
 }
 
 /// Runs all `phases` and checks the `goal`. No search has taken these steps, so a panic of the core is reported here.
 fn finish(run: &mut Run, phases: &[Phase], goal: Option<Goal>, servers: &[&Server]) -> CheckResult {
+    finish_or_panic(run, phases, goal, servers)?
+}
+
+/// Does the same as [`finish`], but returns a panic as the outer error.
+fn finish_or_panic(
+    run: &mut Run,
+    phases: &[Phase],
+    goal: Option<Goal>,
+    servers: &[&Server],
+) -> Result<CheckResult, String> {
     let ends = catch_panic(|| run.run_phases(servers, phases))
-        .map_err(|panic| format!("the core panics: {}", located_panic_message(&*panic)))??;
-    goal.map_or(Ok(()), |goal| goal(&ends))
+        .map_err(|panic| format!("the core panics: {}", located_panic_message(&*panic)))?;
+    Ok(ends.and_then(|ends| goal.map_or(Ok(()), |goal| goal(&ends))))
 }
 
 /// A phase without faults.

@@ -67,7 +67,9 @@ pub(super) fn mark(
 
     // Repeat the step from the same state with all rules enabled, to see what a correct server would do.
     let before = intact.adopt(before);
-    let correct = Transition::new(intact, &before, step.action.clone());
+    let after = intact.next(&before, step.action.clone());
+    let after = after.unwrap_or_else(|| before.clone());
+    let correct = Transition::new(intact, &before, step.action.clone(), after);
     let was = server(&before, *id);
     let is = server(&step.after, *id);
     let would_be = server(&correct.after, *id);

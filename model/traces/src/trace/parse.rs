@@ -2,7 +2,9 @@
 //!
 //! Steps need no parser. The model prints the labels of all possible steps, and the replay takes the one that matches.
 
-use super::{FORMAT, QUESTION, Recorded, Trace, TraceError};
+use raftlab_common::format::grouped;
+
+use super::{FORMAT, QUESTION, Recorded, STEPS_MAX, Trace, TraceError};
 
 /// The keys that consist of two words.
 const LONG_KEYS: [&str; 2] = ["seen in", "rule on"];
@@ -12,11 +14,18 @@ impl Trace {
     ///
     /// # Errors
     ///
-    /// Fails if the text is no trace of the format that this program reads.
+    /// Fails if the text is no trace of the format that this program reads, or has more than [`STEPS_MAX`] steps.
     pub fn parse(text: &str) -> Result<Trace, TraceError> {
         let mut trace = Trace::default();
         for (line, content) in (1..).zip(text.lines()) {
             trace.add_line(line, content.replace('\t', "  ").trim());
+            if trace.steps.len() > STEPS_MAX {
+                let limit = grouped(STEPS_MAX as u64);
+                let reason = format!(
+                    "a trace can have at most {limit} steps: remove this step and all later ones"
+                );
+                return Err(TraceError::new(line, reason));
+            }
         }
 
         match trace.fact("format") {

@@ -1,16 +1,23 @@
 //! Takes the steps of a trace on the core, which may have changed since the trace was written.
 
-use raftlab_actors::RaftModel;
+use raftlab_actors::{Property, RaftModel};
 use raftlab_common::suggest;
 
-use super::{MISTAKE, REMARK, Recorded, Trace, TraceError, columns};
+use super::shelf::Shelf;
+use super::{
+    MISTAKE, NO_RULE, QUESTION, REMARK, Recorded, Trace, TraceError, columns, redefinition,
+};
 use crate::execution::Execution;
 use crate::explain::Reason;
+
+/// Number of steps that a long replay takes at a time. It treats a trace of up to twice as many as a whole.
+const PART: usize = 100;
 
 /// The result of taking the steps of a trace.
 #[derive(Debug)]
 pub struct Replay {
-    /// The steps that were taken. They end at the violation, even if it comes earlier than in the trace.
+    /// The steps that were taken. They end at the violation, even if it comes earlier than in the trace. The later states
+    /// of a long trace lack the messages in flight that their next steps do not need.
     pub execution: Execution,
     /// How they have ended.
     pub outcome: Outcome,
@@ -23,34 +30,57 @@ pub enum Outcome {
     Reproduced,
     /// All steps are possible, but the violation no longer occurs.
     NoLongerOccurs,
+    /// All steps are possible, and the property holds, but not because of a fix: the rule is still disabled.
+    Outdated,
     /// The next step of the trace is no longer possible.
     Impossible(TraceError),
 }
 
 impl Trace {
-    /// Takes as many steps of the trace as are possible, up to its violation.
+    /// Takes as many steps of the trace as are possible, up to its violation, in order to draw them. Of a long trace, the
+    /// first steps are [forgotten](Execution::forgotten).
     ///
     /// # Errors
     ///
     /// Fails if a fact that counts is missing or invalid.
     pub fn attempt(&self) -> Result<Replay, TraceError> {
+        // These facts refer to earlier steps.
+        let keys = [QUESTION, REMARK, MISTAKE];
+        let may_forget = keys.iter().all(|key| self.fact(key).is_none());
+        self.take_steps(may_forget)
+    }
+
+    /// Returns whether the file has an `end` line with its number of steps.
+    pub fn is_complete(&self) -> bool {
+        self.stated_steps == Some(self.steps.len())
+    }
+
+    fn take_steps(&self, may_forget: bool) -> Result<Replay, TraceError> {
         let model = RaftModel::new(self.setup()?);
         let violated = self.violated()?;
-        let is_violated = |execution: &Execution| {
-            violated.is_some_and(|property| execution.violation(property).is_some())
-        };
 
         let mut execution = Execution::at(&model, model.initial());
-        let mut steps = self.steps.iter();
+        let mut shelf = Shelf::default();
         let outcome = loop {
-            match steps.next() {
-                _ if is_violated(&execution) => break Outcome::Reproduced,
-                None if violated.is_none() => break Outcome::Reproduced,
-                None => break Outcome::NoLongerOccurs,
-                Some(step) if execution.take(&model, &step.label).is_none() => {
-                    break Outcome::Impossible(impossible(&model, &execution, step));
+            if violated.is_some_and(|property| execution.violation(property).is_some()) {
+                break Outcome::Reproduced;
+            }
+            let taken = execution.step_count();
+            let Some(step) = self.steps.get(taken) else {
+                break violated.map_or(Outcome::Reproduced, |property| self.holding(property));
+            };
+
+            // Keep the cost of a step from growing with the number of steps before it.
+            if taken >= 2 * PART && taken.is_multiple_of(PART) {
+                let next_steps = &self.steps[taken..self.steps.len().min(taken + PART)];
+                shelf.exchange(execution.last_mut().network_mut(), next_steps);
+                if may_forget {
+                    execution.forget(PART);
                 }
-                Some(_) => {}
+            }
+
+            if execution.take(&model, &step.label).is_none() {
+                break Outcome::Impossible(impossible(&model, &execution, step));
             }
         };
 
@@ -62,16 +92,27 @@ impl Trace {
         Ok(Replay { execution, outcome })
     }
 
+    /// Returns the outcome if the `property` of the trace holds after all its steps.
+    fn holding(&self, property: &Property) -> Outcome {
+        // Missing steps would explain it, too.
+        let is_unexplained = self.is_complete() || redefinition(property).is_some();
+        if self.name("rule") != NO_RULE && is_unexplained {
+            Outcome::Outdated
+        } else {
+            Outcome::NoLongerOccurs
+        }
+    }
+
     /// Takes the steps of the trace, whether its violation occurs or not.
     ///
     /// # Errors
     ///
     /// Fails if the trace is invalid, or a step is not possible.
     pub fn execute(&self) -> Result<Execution, TraceError> {
-        let Replay { execution, outcome } = self.attempt()?;
+        let Replay { execution, outcome } = self.take_steps(false)?;
         match outcome {
             Outcome::Impossible(error) => Err(error),
-            Outcome::Reproduced | Outcome::NoLongerOccurs => Ok(execution),
+            Outcome::Reproduced | Outcome::NoLongerOccurs | Outcome::Outdated => Ok(execution),
         }
     }
 
@@ -81,11 +122,11 @@ impl Trace {
     ///
     /// Fails if the trace is invalid, a step is not possible, or the violation does not occur.
     pub fn replay(&self) -> Result<Execution, TraceError> {
-        let Replay { execution, outcome } = self.attempt()?;
+        let Replay { execution, outcome } = self.take_steps(false)?;
         match outcome {
             Outcome::Reproduced => Ok(execution),
-            Outcome::NoLongerOccurs => {
-                Err(self.error("violates", "the violation no longer occurs"))
+            Outcome::NoLongerOccurs | Outcome::Outdated => {
+                Err(self.error("violates", "this property holds after the last step"))
             }
             Outcome::Impossible(error) => Err(error),
         }
@@ -143,7 +184,7 @@ fn impossible(model: &RaftModel, execution: &Execution, step: &Recorded) -> Trac
         None => String::new(),
     };
 
-    let number = execution.steps.len() + 1;
+    let number = execution.step_count() + 1;
     let reason = format!(
         "step {number}, `{}`, is no longer possible{hint}",
         step.label

@@ -120,6 +120,7 @@ fn with_compared_logs(mut decision: Decision, earlier: &[Event]) -> Decision {
         *compared = tally
             .counted
             .iter()
+            .filter(|voter| **voter != decision.server)
             .filter_map(compared_by)
             .max_by_key(|ends| ends.own.index);
     }

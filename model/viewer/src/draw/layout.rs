@@ -112,7 +112,7 @@ pub struct Note<'a> {
 impl<'a> Layout<'a> {
     /// Returns the states of all servers at the step of a note.
     pub fn servers_at(&self, note: &Note) -> Vec<&'a ServerState> {
-        let row = self.rows.iter().rfind(|row| row.top <= note.y);
+        let row = self.rows[..self.rows.partition_point(|row| row.top <= note.y)].last();
         row.map_or_else(|| initial(self.stream), |row| row.frame.after.clone())
     }
 

@@ -21,7 +21,7 @@ use super::{
     ELECTION, FIRST_PROPOSAL, HEARTBEAT, Length, PATIENCE, PROPOSAL, Phase, Request, Timeouts,
     WATCH,
 };
-use crate::property::CheckResult;
+use crate::property::{BrokenGuarantee, CheckResult};
 use crate::server::Server;
 use crate::snapshot::{self, Received};
 
@@ -136,6 +136,19 @@ impl Run {
             timeline: Some(Timeline::default()),
             ..Run::default()
         }
+    }
+
+    /// Returns a run from these `servers` that records its events, and checks the guarantees in each step.
+    pub(super) fn observing(servers: &[&Server]) -> Run {
+        Run {
+            timeline: Some(Timeline::observing(servers)),
+            ..Run::default()
+        }
+    }
+
+    /// Returns the first guarantee that was broken, if the run checks them.
+    pub(super) fn broken_guarantee(&self) -> Option<BrokenGuarantee> {
+        self.timeline.as_ref()?.broken_guarantee()
     }
 
     /// Returns the recorded events.
@@ -515,6 +528,9 @@ impl Run {
             } = driver.output();
             let raft = driver.raft();
             let id = raft.id();
+            if let Some(timeline) = &mut self.timeline {
+                timeline.note_output(self.now, position, driver, &apply);
+            }
 
             // The driver only names the chunks to send. The host reads their bytes and builds the messages.
             let chunks = chunks_to_send.iter().map(|chunk| snapshot::read(id, chunk));
@@ -560,6 +576,9 @@ impl Run {
             driver, stopwatch, ..
         } = &mut self.hosts[position];
         let before = self.timeline.is_some().then(|| driver.raft().clone());
+        if let (Some(timeline), Input::Read(read)) = (&mut self.timeline, &input) {
+            timeline.note_read(driver.raft().id(), *read);
+        }
         driver.step_observed(now, input, |raft, effects| {
             if let Some(stopwatch) = stopwatch {
                 stopwatch.note_step(now, raft, &effects.restart);

@@ -1,12 +1,14 @@
-//! What happens during a schedule, in words: the faults of each phase, and the changes of roles.
+//! What happens during a schedule, in words: the faults of each phase, the changes of roles, and a broken guarantee.
 
 use std::collections::BTreeMap;
 
 use raftlab_common::faults::Links;
-use raftlab_core::{Raft, Role, ServerId, Term};
+use raftlab_core::{Apply, Driver, Raft, ReadId, Role, ServerId, Term};
 
 use super::repeats::Repeats;
 use super::{MS, Phase, Timeouts};
+use crate::property::guarantees::{BrokenGuarantee, Observer};
+use crate::server::Server;
 
 /// The events of a run. Each kind of event at a server gets one line per phase, which counts its repetitions.
 #[derive(Clone, Default, Hash)]
@@ -20,6 +22,8 @@ pub(super) struct Timeline {
     pub repeats: Repeats,
     /// Those of them that explain a failure, in words.
     for_ever: Vec<String>,
+    /// `None` unless the guarantees are checked.
+    observer: Option<Observer>,
 }
 
 #[derive(Clone, Hash)]
@@ -33,6 +37,37 @@ struct Line {
 }
 
 impl Timeline {
+    /// Returns a timeline that checks the guarantees in a run from these `servers`.
+    pub fn observing(servers: &[&Server]) -> Timeline {
+        Timeline {
+            observer: Some(Observer::new(servers)),
+            ..Timeline::default()
+        }
+    }
+
+    pub fn broken_guarantee(&self) -> Option<BrokenGuarantee> {
+        self.observer.as_ref()?.broken.clone()
+    }
+
+    pub fn note_read(&mut self, server: ServerId, id: ReadId) {
+        if let Some(observer) = &mut self.observer {
+            observer.note_read(server, id);
+        }
+    }
+
+    /// Checks the guarantees after a step of the server at this `position`, which has given `work` to its state machine.
+    pub fn note_output(&mut self, at_us: u64, position: usize, driver: &Driver, work: &[Apply]) {
+        if let Some(observer) = &mut self.observer
+            && let Some(guarantee) = observer.note_step(position, driver, work)
+        {
+            let id = driver.raft().id();
+            self.push(
+                at_us,
+                format!("a step of {id} violates “{}”", guarantee.name),
+            );
+        }
+    }
+
     pub fn begin_phase(&mut self, at_us: u64, phase: &Phase, servers: &[&Raft]) {
         if self.lines.is_empty() {
             self.push(at_us, "any messages still in flight are lost".into());

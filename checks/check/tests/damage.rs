@@ -62,3 +62,19 @@ fn a_search_for_the_guarantees_passes_a_broken_invariant() {
     let text = run("damage-guarantees", arguments).stdout;
     assert!(String::from_utf8_lossy(&text).contains("The guarantee “Election Safety” is violated"));
 }
+
+#[test]
+fn a_guarantee_that_the_stuck_cluster_breaks_needs_no_second_search() {
+    let arguments = "run --property the-cluster-serves --without restart-forgets-commit --max-crashes 1 \
+                     --max-commands 0 --max-timeouts 2 --threads 1 --no-damage-search";
+    let (exit, report) = json_report("damage-shown", arguments);
+    let damage = &report["damage"];
+    assert_eq!((exit, &damage["ending"]), (12, &json!("guarantee broken")));
+    assert_eq!(damage["guarantee"], "Leader Completeness");
+
+    let text = String::from_utf8(run("damage-shown", arguments).stdout).expect("text");
+    assert!(
+        text.contains("VIOLATED  Leader Completeness is violated"),
+        "{text}"
+    );
+}

@@ -35,6 +35,95 @@ fn the_traces_of_version_0_7_0_reproduce() {
 }
 
 #[test]
+fn the_traces_of_version_0_8_0_reproduce() {
+    for (file, property) in [
+        ("lasting-faults", "the cluster serves despite faults"),
+        ("stuck-hides-lost-entry", "the cluster serves"),
+    ] {
+        let arguments = format!("replay tests/stored/0.8.0/{file}.trace -w json");
+        let report = json(&check_in(env!("CARGO_MANIFEST_DIR").as_ref(), &arguments));
+        let found = [&report["reproduced"], &report["property"]];
+        assert_eq!(found, [&json!(true), &json!(property)], "{file}");
+    }
+}
+
+/// Replays a trace with this `text`. Returns the exit code, the picture and the conclusion, each on one line.
+fn replayed(name: &str, text: &str) -> (i32, String, String) {
+    let dir = with_stored_files(name);
+    fs::write(dir.join("my.trace"), text).unwrap();
+    let output = check_in(&dir, "replay my.trace");
+    let on_one_line = |text: &str| text.split_whitespace().collect::<Vec<_>>().join(" ");
+    let picture = on_one_line(&String::from_utf8_lossy(&output.stdout));
+    (exit(&output), picture, on_one_line(&stderr(&output)))
+}
+
+#[test]
+fn a_guarantee_that_the_fair_schedule_breaks_comes_before_the_stuck_cluster() {
+    let trace = include_str!("stored/0.8.0/stuck-hides-lost-entry.trace");
+    let (code, picture, conclusion) = replayed("stuck-and-lost", trace);
+    assert_eq!(code, 0);
+    for part in [
+        "then 1.412 s: a step of n3 violates “Leader Completeness”",
+        "✗ “Leader Completeness” is violated: after the last step, n3 leads term 4",
+        "“the cluster serves” is violated, too: the follower n4 is stuck",
+    ] {
+        assert!(picture.contains(part), "{picture}");
+    }
+    assert!(
+        conclusion.starts_with("reproduced: the guarantee “Leader Completeness”"),
+        "{conclusion}"
+    );
+}
+
+#[test]
+fn a_replay_that_is_about_another_property_names_a_broken_guarantee() {
+    for (property, expected) in [("nothing", 0), ("Log Matching", 65), ("term monotone", 65)] {
+        let trace = GOOD.replacen("Election Safety", property, 1);
+        let (code, picture, conclusion) = replayed("other-property", &trace);
+        assert_eq!(code, expected, "{property}");
+        assert!(
+            picture.contains("✗ “Election Safety” is violated: in step 7"),
+            "{picture}"
+        );
+        assert!(
+            conclusion.contains("“Election Safety” is violated in step 7"),
+            "{conclusion}"
+        );
+    }
+}
+
+#[test]
+fn a_trace_whose_rule_is_still_disabled_does_not_pass_for_fixed() {
+    let redefined =
+        include_str!("../../../model/traces/tests/stored/0.7.0/snapshot-up-to-its-end.trace");
+    let without_end = redefined.replace("\nend ", "\n# ");
+    let other_property = GOOD.replacen("Election Safety", "Log Matching", 1);
+
+    for (trace, change) in [
+        (redefined, "Version 0.8.0 has redefined this property"),
+        (&without_end, "Version 0.8.0 has redefined this property"),
+        (&other_property, "have changed since the trace was written"),
+    ] {
+        let (code, _, conclusion) = replayed("outdated", trace);
+        assert_eq!(code, 65);
+        assert!(
+            conclusion.contains("is still disabled")
+                && conclusion.contains(change)
+                && !conclusion.contains("no longer occurs"),
+            "{conclusion}"
+        );
+    }
+}
+
+#[test]
+fn a_trace_with_too_many_steps_is_refused() {
+    let trace = GOOD.to_string() + &"> timeout n1\n".repeat(10_000);
+    let (code, picture, conclusion) = replayed("too-long", &trace);
+    assert_eq!((code, picture.as_str()), (65, ""));
+    assert!(conclusion.contains("at most 10,000 steps"), "{conclusion}");
+}
+
+#[test]
 fn a_trace_looks_the_same_however_it_is_saved() {
     let dir = with_stored_files("saved-traces");
     for file in ["persist-vote.trace", "results/answer.trace"] {

@@ -3,6 +3,9 @@
 mod core_files;
 mod fuzz;
 mod gallery;
+mod guarantees;
+mod long;
+mod releases;
 
 use std::path::{Path, PathBuf};
 

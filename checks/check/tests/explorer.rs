@@ -277,9 +277,10 @@ fn each_rule_and_each_story_ends_in_the_violation_that_its_replay_names() {
     let mut wrong = Vec::new();
     for (world, text) in rules.chain(stories) {
         let trace = Trace::parse(text).unwrap();
-        let (Ok(property), Ok(_)) = (trace.property(), trace.replay()) else {
+        let (Ok(property), Ok(execution)) = (trace.property(), trace.replay()) else {
             continue;
         };
+        let named = execution.ending(Some(property)).unwrap().property.name;
         let path = explorer.field(&world, "start");
         let view: Value =
             serde_json::from_str(&explorer.get(&format!("/{world}/.view{path}"))).unwrap();
@@ -289,7 +290,7 @@ fn each_rule_and_each_story_ends_in_the_violation_that_its_replay_names() {
             .iter()
             .any(|row| row["name"] == property.name && row["violated_in"].is_u64());
         let last = view["stream"]["events"].as_array().unwrap().last();
-        if !is_in_table || last.is_some_and(|last| last["violation"]["property"] != property.name) {
+        if !is_in_table || last.is_some_and(|last| last["violation"]["property"] != named) {
             wrong.push(world);
         }
     }

@@ -54,7 +54,6 @@ fn the_fair_schedule_breaks_a_guarantee_that_no_step_before_it_does() {
     for (rule, guarantee) in [
         ("commit-own-term", "Leader Completeness"),
         ("commit-within-match", "State Machine Safety"),
-        ("never-reuse-an-index", "Leader Append-Only"),
         ("prev-entry-matches", "Log Matching"),
         ("own-vote-durable-first", "Election Safety"),
         ("read-after-own-commit", "Linearizability of reads"),

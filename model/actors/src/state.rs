@@ -632,14 +632,20 @@ impl State {
 
     /// Returns the messages that can still arrive, sorted. Queued messages stay in their order.
     pub fn messages(&self) -> Vec<Envelope<&Message>> {
-        // stateright's own iterator repeats the first message of a queue forever.
+        // stateright's `iter_all` repeats the first message of a queue forever, and adds a copy to equal messages.
         if let Network::Ordered(queues) = &self.inner.network {
             return queues
                 .iter()
                 .flat_map(|((src, dst), queue)| envelopes(*src, *dst, queue))
                 .collect();
         }
-        let mut all: Vec<_> = self.inner.network.iter_all().collect();
+        let mut all: Vec<_> = self.inner.network.iter_deliverable().collect();
+        if let Network::UnorderedNonDuplicating(counts) = &self.inner.network {
+            for (Envelope { src, dst, msg }, count) in counts {
+                let (src, dst) = (*src, *dst);
+                all.extend((1..*count).map(|_| Envelope { src, dst, msg }));
+            }
+        }
         all.sort_unstable();
         all
     }

@@ -3,7 +3,7 @@
 //! If a number changes, then the protocol, the model or the checker allows different executions. Find out why before
 //! you change the number.
 
-use raftlab_actors::{Bounds, RaftModel, Setup};
+use raftlab_actors::{Bounds, RaftModel, Setup, label};
 use raftlab_testing::{Share, long_test};
 use stateright::{Checker, Model};
 
@@ -85,3 +85,16 @@ fn two_threads_find_the_same_count(share: Share) {
     }
 }
 long_test!(two_threads_find_the_same_count);
+
+#[test]
+fn a_nonduplicating_network_lists_a_message_as_often_as_it_was_sent() {
+    let bounds = "2 servers · from a stable leader · heartbeats <= 3 · nonduplicating network";
+    let model = RaftModel::new(Setup::new(bounds.parse().expect("valid bounds")));
+    let mut state = model.initial();
+    for sent in 1..=3 {
+        let mut successors = model.successors(&state).into_iter();
+        let heartbeat = successors.find(|(action, _)| label(action).starts_with("heartbeat"));
+        (_, state) = heartbeat.expect("a heartbeat");
+        assert_eq!(state.messages().len(), sent);
+    }
+}

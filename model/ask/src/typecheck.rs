@@ -612,7 +612,14 @@ fn type_of_literal(literal: &LiteralValue) -> Result<Type, String> {
 }
 
 fn unknown_word(word: &str) -> String {
-    if word.ends_with(|last: char| last.is_ascii_digit()) {
+    let is_number = word.trim().parse::<f64>().is_ok_and(f64::is_finite);
+    if is_number || ["true", "false", "null"].contains(&word) {
+        return format!("quotes make `{word}` a word, so write it without them");
+    }
+    if NAMES.contains(&word) {
+        return format!("quotes make `{word}` a word: write `{word}.id` for that server's id");
+    }
+    if is_name_of_server(word) {
         return "all servers are interchangeable, so a question cannot name one: use a, b and c"
             .into();
     }
@@ -630,6 +637,13 @@ fn unknown_word(word: &str) -> String {
     format!(
         "no role, entry, step or message is called `{word}`;{suggestion} `check ask` lists all words"
     )
+}
+
+/// Returns whether a word is meant as the name of one server, as `n1` and `server 2` are.
+fn is_name_of_server(word: &str) -> bool {
+    let stem = word.trim_end_matches(|last: char| last.is_ascii_digit());
+    let kind = stem.trim_end_matches([' ', '-', '_']).to_lowercase();
+    stem != word && ["n", "s", "node", "server"].contains(&kind.as_str())
 }
 
 fn unknown_variable(name: &str) -> String {

@@ -50,7 +50,7 @@ export function serverFields(state) {
 /** Returns an element with these fields side by side. */
 export function fieldList(fields) {
   const items = fields.map(([name, value]) =>
-    html("div", {}, html("dt", {}, name), html("dd", {}, value)),
+    html("div", {}, html("dt", {}, name), " ", html("dd", {}, value)),
   );
   return html("dl", { class: "rv-field-list" }, items);
 }

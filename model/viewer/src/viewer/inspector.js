@@ -41,8 +41,12 @@ export class Inspector {
     this.element.scrollIntoView({ block: "nearest" });
   }
 
+  close() {
+    this.toggle(null, this.#moment);
+  }
+
   #show(title, content) {
-    const onclick = () => this.toggle(null, this.#moment);
+    const onclick = () => this.close();
     const close = html("button", { type: "button", "aria-label": "Close", onclick }, "×");
     this.element.replaceChildren(close, html("h2", {}, title), content);
     this.element.hidden = false;

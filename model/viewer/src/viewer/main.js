@@ -77,6 +77,8 @@ export class Viewer {
   #root;
   #screen;
   #caption = html("div", { class: "rv-caption", "aria-live": "polite" });
+  /** The caption before the first event. */
+  #textAtStart = "Nothing has happened yet.";
   /** The event that the caption describes. */
   #captioned = null;
   /** Width of the lists. It is 0 while they are hidden, and they are not drawn then. */
@@ -336,6 +338,15 @@ export class Viewer {
       fullOutput(this.#timeline),
     );
 
+    // If a model's execution has no step, all that happens is in the open section, with the events that follow.
+    const hasNoSteps = !isEmbedded && !this.#timeline.hasClock && this.length === 0;
+    const sequel = hasNoSteps && this.lists.querySelector("details[open]");
+    if (sequel) {
+      this.side.append(sequel);
+      this.#textAtStart =
+        "No step is needed: the events that follow this state show the violation.";
+    }
+
     const content = isEmbedded ? this.#screen : [headline(stream), this.#screen, this.lists];
     this.#root = html("div", { class: "rv" }, content);
   }
@@ -358,6 +369,8 @@ export class Viewer {
     this.#resizeObserver.observe(this.lists);
 
     const { signal } = this.#listeners;
+    const closePanel = ({ key }) => key === "Escape" && this.#inspector.close();
+    document.addEventListener("keydown", closePanel, { signal });
     if (!this.#options.hasNoKeys) {
       document.addEventListener("keydown", (event) => this.#player.handleKey(event), { signal });
     }
@@ -439,7 +452,7 @@ export class Viewer {
     const describe = this.#options.isBrief ? summarizeEvent : describeEvent;
     const description = event
       ? describe(timeline, moment)
-      : [html("p", { class: "rv-effect" }, "Nothing has happened yet.")];
+      : [html("p", { class: "rv-effect" }, this.#textAtStart)];
     const explanation = this.#options.explain?.(event) ?? [];
     this.#caption.replaceChildren(...description, ...explanation);
   }

@@ -25,4 +25,4 @@ mod worlds;
 
 pub use self::hints::Hint;
 pub use self::jobs::{GuidedJob, Job, Plan, Trial, World, WorldJob};
-pub(crate) use self::worlds::is_same_search;
+pub(crate) use self::worlds::{can_show, disable, is_same_search};

@@ -73,7 +73,20 @@ impl Plan {
             max_memory: self.environment.memory,
             ..Method::default()
         };
-        self.with_only(Job::World(WorldJob::new(world, method).into()))
+
+        let control = self
+            .without
+            .and_then(|rule| run::control(rule, &world.setup, &method));
+        let job = WorldJob {
+            control,
+            ..WorldJob::new(world, method)
+        };
+
+        // The page can open any world, so the verdict must not depend on the properties that the command has named.
+        Plan {
+            request: Request::default(),
+            ..self.with_only(Job::World(job.into()))
+        }
     }
 
     /// Returns the search for the answer to a question of the Explorer, `without` a rule. It draws its own worlds, unless

@@ -204,7 +204,7 @@ fn world_jobs(
 }
 
 /// Returns the search for the property that a disabled `rule` protects, unless the search of `setup` checks that already.
-fn control(rule: &Counterexample, setup: &Setup, method: &Method) -> Option<(Setup, Method)> {
+pub fn control(rule: &Counterexample, setup: &Setup, method: &Method) -> Option<(Setup, Method)> {
     let is_checked = setup
         .judged()
         .any(|property| property.name == rule.property);

@@ -151,7 +151,7 @@ pub fn is_same_search(first: &Setup, second: &Setup) -> bool {
 }
 
 /// Disables a `rule` of Raft in all servers of a world.
-fn disable(rule: &Counterexample, setup: &mut Setup) {
+pub fn disable(rule: &Counterexample, setup: &mut Setup) {
     setup.weakening = Some(rule.weakening);
 
     // The absence of some rules shows only after a fault such as a failed write, which the bounds must then allow.

@@ -2,6 +2,7 @@
 //!
 //! stateright's own server answers every web page that can reach it, and its search has no limit and cannot be stopped.
 
+pub mod address;
 mod found;
 mod http;
 mod page;
@@ -18,8 +19,8 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use percent_encoding::percent_decode_str;
-use raftlab_common::Failure;
 use raftlab_common::untrusted::foreign;
+use raftlab_common::{Failure, Verdict};
 use raftlab_engine::{Limit, Progress};
 use raftlab_search::Cancellation;
 use raftlab_traces::browse;
@@ -29,8 +30,10 @@ use serde_json::json;
 use self::http::{Request, Response};
 pub use self::page::Files;
 use self::question::{Asked, Outcome};
+use self::world::Answered;
 pub use self::world::World;
 use crate::plan::Plan;
+use crate::report::summary;
 use crate::run::{Activity, Event, run};
 
 /// Maximum duration of the search that starts by itself when a page opens.
@@ -72,6 +75,8 @@ struct Status {
     #[serde(rename = "recent_path")]
     progress_text: String,
     is_searching: bool,
+    /// Reason why a search that has ended without a violation proves nothing, as `check run` gives it.
+    doubt: Option<String>,
 }
 
 impl Status {
@@ -79,7 +84,7 @@ impl Status {
     fn new(world: &World) -> Status {
         Status {
             model: world.setup.bounds.to_string(),
-            properties: properties::rows(world, None),
+            properties: properties::rows(world, None, Verdict::Incomplete),
             progress_text: "not searched yet".into(),
             ..Status::default()
         }
@@ -119,18 +124,33 @@ impl Tabs {
         }
     }
 
-    /// Returns the tab that a URL belongs to, and the rest of the URL. Creates the world of a name at its first use.
-    fn route<'u>(&self, url: &'u str) -> (Arc<Tab>, &'u str) {
+    /// Returns the tab of the world with this `name`, or without a name the first one. Creates a world at its first use.
+    fn named(&self, name: Option<&str>) -> Result<Arc<Tab>, Failure> {
         let mut all = self.all.lock();
-        if let Some((name, _)) = url.strip_prefix('/').and_then(|rest| rest.split_once('/')) {
-            if !all.iter().any(|tab| tab.world.name == name) {
-                all.extend(found::world_named(name).map(Tab::new));
-            }
-            if let Some(tab) = all.iter().find(|tab| tab.world.name == name) {
-                return (Arc::clone(tab), &url[1 + name.len()..]);
-            }
+        let Some(name) = name else {
+            return Ok(Arc::clone(&all[0]));
+        };
+        if let Some(tab) = all.iter().find(|tab| tab.world.name == name) {
+            return Ok(Arc::clone(tab));
         }
-        (Arc::clone(&all[0]), url)
+
+        match address::world_named(name) {
+            Ok(world) => {
+                let tab = Tab::new(world);
+                all.push(Arc::clone(&tab));
+                Ok(tab)
+            }
+            Err(_) if all[0].world.is_meant_by(name) => Ok(Arc::clone(&all[0])),
+            Err(failure) => Err(failure),
+        }
+    }
+}
+
+/// Splits a path into the name of a world, if it has one, and the file within that world.
+fn split_world(path: &str) -> (Option<&str>, &str) {
+    match path.strip_prefix('/').and_then(|rest| rest.split_once('/')) {
+        Some((name, _)) if !name.starts_with('.') => (Some(name), &path[1 + name.len()..]),
+        _ => (None, path),
     }
 }
 
@@ -164,7 +184,8 @@ impl Explorer {
         self.address
     }
 
-    /// Answers requests until the process ends. Each world is at `/NAME/`, and the first one also at `/`.
+    /// Answers requests until the process ends. Each world is at `/NAME/`. The first one is also at `/`, where its page
+    /// puts the name into the address.
     pub fn serve(&self, worlds: Vec<World>) {
         // The threads below capture these by `move`, so they get references, which they can copy.
         let tabs = &Tabs {
@@ -209,39 +230,50 @@ impl Explorer {
 
     /// Answers a request of the page. A search that the request starts runs on a new thread of `scope`.
     fn respond<'s>(&self, request: &Request, tabs: &Tabs, scope: &'s Scope<'s, '_>) -> Response {
-        let (tab, file) = tabs.route(&request.path);
-        let plan = |time| self.plan.search_in_explorer(tab.world.setup.clone(), time);
+        let (path, query) = request.path.split_once('?').unwrap_or((&request.path, ""));
+        let (name, file) = split_world(path);
+        let tab = match tabs.named(name) {
+            Ok(tab) => tab,
+            Err(failure) => return Response::NotFound(failure.message),
+        };
+        let plan = |time| self.plan_of_search(&tab.world, time);
+        let not_found = || Response::NotFound(format!("there is nothing at `{file}`"));
 
         // The buttons of the page send POST requests.
         if request.method == "POST" {
-            let (command, query) = file.split_once('?').unwrap_or((file, ""));
-            match command {
+            match file {
                 "/.runtocompletion" => self.start_search(&tab, tabs, plan(None), scope),
+                "/.stop" => tab.cancellation.lock().cancel(),
                 "/.cancel" => drop(self.cancel_question()),
                 _ => {
-                    return command
+                    return file
                         .strip_prefix("/.ask")
                         .and_then(|path| self.ask(&tab.world, path, query, tabs))
-                        .map_or(Response::NotFound, Response::Content);
+                        .map_or_else(not_found, Response::Content);
                 }
             }
             return Response::Content(String::new());
-        }
-
-        // The files of a world are found relative to its address, so that must end with a slash.
-        if let Some(name) = file
-            .strip_prefix('/')
-            .filter(|name| found::world_named(name).is_some())
-        {
-            return Response::Moved(format!("/{name}/"));
         }
 
         // Opening the page of a world that has not been searched yet starts a short search.
         if file == "/" && tab.status.lock().state_count == 0 {
             self.start_search(&tab, tabs, plan(Some(FIRST_SEARCH_TIME)), scope);
         }
-        self.content(tabs, &tab, file)
-            .map_or(Response::NotFound, Response::Content)
+        match self.content(tabs, &tab, file) {
+            Some(content) => Response::Content(content),
+            // The files of a world are found relative to its address, so that must end with a slash.
+            None if name.is_none() && !file.starts_with("/.") => {
+                Response::Moved(format!("{file}/"))
+            }
+            None => not_found(),
+        }
+    }
+
+    /// Returns the plan for searching a `world`, for at most this `time`.
+    fn plan_of_search(&self, world: &World, time: Option<Duration>) -> Plan {
+        let mut plan = self.plan.clone();
+        plan.without = world.disabled;
+        plan.search_in_explorer(world.setup.clone(), time)
     }
 
     /// Starts the search of a tab, unless it is running. The searches of the other `tabs` end, because each may use all the
@@ -276,7 +308,10 @@ impl Explorer {
         let expression = percent_decode_str(query).decode_utf8_lossy();
         let reply = match question::ask(&self.plan, world, &expression, prefix.as_ref(), &asked) {
             Outcome::Example(name) => json!({"world": name}),
-            Outcome::Reply(reply) => json!(reply),
+            Outcome::Reply(reply) => json!(Answered {
+                question: expression.into(),
+                reply,
+            }),
         };
         Some(reply.to_string())
     }
@@ -332,28 +367,37 @@ fn search(tab: &Tab, plan: &Plan, cancellation: &Cancellation) {
             show_progress(progress);
         }
     });
-    let result = results.and_then(|mut results| results.worlds.swap_remove(0).result);
+    let outcome = results.and_then(|mut results| {
+        let verdict = results.verdict();
+        let explanation = summary::explanation(&results);
+        Ok((results.worlds.swap_remove(0).result?, verdict, explanation))
+    });
 
     // Show the final counts. `show_progress` locks the status, so this must come before the lock below.
-    if let Ok(result) = &result {
+    if let Ok((result, ..)) = &outcome {
         show_progress(&result.report.progress);
     }
 
     let mut status = status.lock();
     status.is_searching = false;
-    let result = match result {
-        Ok(result) => result,
+    let (result, verdict, explanation) = match outcome {
+        Ok(outcome) => outcome,
         Err(failure) => {
             status.progress_text = failure.message;
             return;
         }
     };
 
-    status.properties = properties::rows(world, Some(&result));
-    status.done = result.is_complete();
-    status.progress_text = match result.report.limit {
-        Some(Limit::Time) => "incomplete: press “Run to completion”",
-        Some(Limit::Interrupt) => "incomplete: the page was closed, or another search began",
+    status.properties = properties::rows(world, Some(&result), verdict);
+    status.done = matches!(verdict, Verdict::Verified | Verdict::Vacuous);
+    status.doubt = (verdict == Verdict::Vacuous).then_some(explanation);
+    status.progress_text = match result.limit() {
+        _ if verdict == Verdict::Incomplete && cancellation.is_cancelled() => {
+            "incomplete: the search was stopped"
+        }
+        Some(Limit::Time) | None if verdict == Verdict::Incomplete => {
+            "incomplete: press “Run to completion”"
+        }
         _ => result.ending(),
     }
     .into();

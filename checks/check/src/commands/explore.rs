@@ -11,7 +11,7 @@ use raftlab_traces::trace::Trace;
 
 use super::context::Context;
 use crate::cli::ADDRESS;
-use crate::explorer::{Explorer, Files, World};
+use crate::explorer::{Explorer, Files, World, address};
 use crate::plan::Plan;
 use crate::request::{Request, Task, read_trace};
 
@@ -80,7 +80,7 @@ fn worlds(plan: &Plan, at: Option<&Path>, context: &Context) -> Result<Vec<World
         let setup = trace
             .setup()
             .map_err(|error| Failure::in_file(file, error))?;
-        let world = World::of_trace(trace, request.subject.bounds.over(&setup.bounds)?);
+        let world = address::with_trace(trace, request.subject.bounds.over(&setup.bounds)?);
         return Ok(vec![world.map_err(|error| Failure::in_file(file, error))?]);
     }
 
@@ -94,19 +94,11 @@ fn worlds(plan: &Plan, at: Option<&Path>, context: &Context) -> Result<Vec<World
         return World::of_main_properties();
     };
 
-    let mut setup = job.world.setup.clone();
-    setup.witnesses.clear();
-    setup.situations.clear();
-
-    let Some(rule) = plan.without else {
-        return Ok(vec![World::new(setup)]);
-    };
-    // As in `check weaken`, the steps go on until the property fails that the rule protects.
-    if request.properties().is_empty() {
-        setup.focus = vec![rule.property()];
-    }
-    let world = World::without(rule, setup);
-    if !world.is_violated {
+    // The world is made from its name, so that its address opens the same one after any restart.
+    let world = address::world_named(&address::name_of_setup(&job.world.setup, plan.without))?;
+    if let Some(rule) = plan.without
+        && !world.is_violated
+    {
         let own_world = Request {
             task: Task::Explore {
                 address: ADDRESS.into(),

@@ -3,13 +3,14 @@
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 use raftlab_actors::{Bounds, RaftModel, Setup};
 use raftlab_ask::{Example, Quantifier, Question};
+use raftlab_common::Failure;
 use raftlab_traces::gallery::{self, Counterexample};
 
-use super::world::{Reply, World};
+use super::world::{Answered, Reply, World, parse_bounds};
 use crate::report::answer;
 
 /// Start of the name of such a world. Its fields follow, with a semicolon before each.
-const ANSWER: &str = "answer";
+pub const ANSWER: &str = "answer";
 
 /// The characters that are escaped in a field.
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b',');
@@ -23,17 +24,6 @@ pub struct Found {
     pub has_idle_steps: bool,
     /// [Path](raftlab_traces::browse::path) of the example.
     pub path: String,
-}
-
-/// Returns the world that a `name` in an address describes, if there is one.
-pub fn world_named(name: &str) -> Option<World> {
-    World::named(name).or_else(|| {
-        let world = Found::parse(name)?.world()?;
-        Some(World {
-            name: name.into(),
-            ..world
-        })
-    })
 }
 
 impl Found {
@@ -50,23 +40,23 @@ impl Found {
         format!("{ANSWER};{}", fields.join(";"))
     }
 
-    /// Reads a [`name`](Found::name).
-    fn parse(name: &str) -> Option<Found> {
-        let fields: Vec<_> = name
+    /// Reads the `fields` of a [`name`](Found::name).
+    pub fn parse(fields: &str) -> Result<Found, Failure> {
+        let fields: Vec<_> = fields
             .split(';')
             .map(|field| percent_decode_str(field).decode_utf8_lossy())
             .collect();
         let fields: Vec<&str> = fields.iter().map(AsRef::as_ref).collect();
-        let [ANSWER, question, bounds, rule, idle, path] = fields[..] else {
-            return None;
+        let [question, bounds, rule, idle, path] = fields[..] else {
+            return Err(Failure::usage("it lacks a part of its answer"));
         };
         let disabled = match rule {
             "" => None,
-            name => Some(gallery::named(name)?),
+            name => Some(gallery::find(name)?),
         };
-        Some(Found {
+        Ok(Found {
             question: question.into(),
-            bounds: bounds.parse().ok()?,
+            bounds: parse_bounds(bounds)?,
             disabled,
             has_idle_steps: !idle.is_empty(),
             path: path.replace('-', "/"),
@@ -91,13 +81,18 @@ impl Found {
         world
     }
 
-    /// Returns the world that opens at the example. Returns `None` if the path does not answer the question.
-    fn world(self) -> Option<World> {
+    /// Returns the world that opens at the example. Fails if the path does not answer the question.
+    pub fn world(self) -> Result<World, Failure> {
         let world = self.empty_world();
-        let question = Question::parse(&self.question, Quantifier::Sometimes).ok()?;
-        let execution = super::steps::follow(&world.model, &self.path)?;
+        let question = Question::parse(&self.question, Quantifier::Sometimes)
+            .map_err(|mistake| Failure::usage(format!("in its question, {}", mistake.reason)))?;
+        let execution = super::steps::follow(&world.model, &self.path)
+            .ok_or_else(|| Failure::usage("the steps of its answer are not possible"))?;
+        let explanation = question
+            .explain(&execution)
+            .ok_or_else(|| Failure::usage("its steps do not answer its question"))?;
         let example = Example {
-            explanation: question.explain(&execution)?,
+            explanation,
             bounds: self.bounds,
             execution,
             is_shortest: false,
@@ -112,10 +107,14 @@ impl Found {
             text: answer::ending(question, &example),
             mistake: None,
         };
-        Some(World {
+        let answer = Answered {
+            question: self.question,
+            reply: reply.in_world(&world),
+        };
+        Ok(World {
             label: "The world of an answer".into(),
             start: self.path,
-            answer: Some((self.question, reply.in_world(&world))),
+            answer: Some(answer),
             ..world
         })
     }

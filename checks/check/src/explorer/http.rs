@@ -8,16 +8,14 @@ use std::io::{self, Read, Write};
 use std::net::{Shutdown, TcpStream};
 use std::time::{Duration, Instant};
 
+use raftlab_viewer::escape;
+
 /// Maximum size of the head of a request, in bytes.
 const HEAD_BYTES_MAX: usize = 64 << 10;
 /// Maximum number of headers in a request.
 const HEADERS_MAX: usize = 100;
 /// Time for which a connection waits for its client: for the request, for each write, and for its end.
 const PATIENCE: Duration = Duration::from_secs(10);
-
-/// The page for an address that names nothing.
-const NOT_FOUND: &str = "<!doctype html><meta charset=utf-8><title>raftlab</title><p>This address names no world. It may be \
-                         cut off, or the core may have changed since. <a href=/>Open the Explorer</a>";
 
 /// The head of a request.
 pub struct Request {
@@ -34,7 +32,8 @@ pub enum Response {
     Moved(String),
     Malformed,
     Foreign,
-    NotFound,
+    /// The address names nothing, for this reason.
+    NotFound(String),
 }
 
 /// Reads a request, and sends what `answer` returns for it. Fails if the client is too slow, or has gone.
@@ -46,19 +45,22 @@ pub fn converse(
         Some(request) => answer(&request),
         None => Response::Malformed,
     };
-    let (status, body) = match &response {
-        Response::Content(body) => ("200 OK", body.as_str()),
-        Response::Moved(_) => ("307 Temporary Redirect", ""),
-        Response::Malformed => ("400 Bad Request", ""),
-        Response::Foreign => ("403 Forbidden", "use the address that the Explorer printed"),
-        Response::NotFound => ("404 Not Found", NOT_FOUND),
-    };
-
-    let length = body.len();
     let location = match &response {
         Response::Moved(path) => format!("Location: {path}\r\n"),
         _ => String::new(),
     };
+    let (status, body) = match response {
+        Response::Content(body) => ("200 OK", body),
+        Response::Moved(_) => ("307 Temporary Redirect", String::new()),
+        Response::Malformed => ("400 Bad Request", String::new()),
+        Response::Foreign => (
+            "403 Forbidden",
+            "use the address that the Explorer printed".into(),
+        ),
+        Response::NotFound(reason) => ("404 Not Found", not_found(&reason)),
+    };
+
+    let length = body.len();
     let text = format!(
         "HTTP/1.1 {status}\r\n{location}Connection: close\r\nContent-Length: {length}\r\n\r\n{body}"
     );
@@ -70,6 +72,16 @@ pub fn converse(
     let deadline = Instant::now() + PATIENCE;
     while !read_some(stream, deadline)?.is_empty() {}
     Ok(())
+}
+
+/// Returns the page for an address that names nothing, for this `reason`.
+fn not_found(reason: &str) -> String {
+    format!(
+        "<!doctype html><html lang=en><meta charset=utf-8><meta name=viewport content=\"width=device-width\">\
+         <title>raftlab</title><p>The Explorer cannot open this address: {}<p>The address may be cut off, or the core may \
+         have changed since it was made. <a href=/>Open the Explorer</a>",
+        escape(reason)
+    )
 }
 
 /// Returns `None` if the head is malformed, cut off, or too large.

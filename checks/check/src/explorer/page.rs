@@ -15,7 +15,17 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 use stateright::Model;
 
-use super::world::{STORY, World};
+use super::address::with_disabled_rule;
+use super::world::{RULE, STORY, World};
+
+/// Our scripts, which share one scope. They come with the page's first script, so they run before its `app.js`.
+const SCRIPTS: [&str; 5] = [
+    include_str!("connection.js"),
+    include_str!("path.js"),
+    include_str!("state.js"),
+    include_str!("question.js"),
+    include_str!("additions.js"),
+];
 
 /// Returns the files of the page, each with the text that we append to it. The viewer draws the logs.
 fn additions() -> [(&'static str, String); 4] {
@@ -23,7 +33,7 @@ fn additions() -> [(&'static str, String); 4] {
         ("/", import_map(&[]) + include_str!("additions.html")),
         ("/app.css", [STYLE, include_str!("additions.css")].concat()),
         ("/app.js", String::new()),
-        ("/knockout-3.5.0.js", include_str!("additions.js").into()),
+        ("/knockout-3.5.0.js", SCRIPTS.concat()),
     ]
 }
 
@@ -59,17 +69,29 @@ impl Files {
 /// worlds that it lists.
 pub fn of_world(page: &str, examples: &[&World], shown: &World) -> String {
     let names = |world: &&World| [world.name.clone(), world.label.clone()];
-    let rules = gallery::all().map(|entry| [entry.name, entry.statement]);
+    let rules = gallery::all().map(|entry| {
+        let built_in = format!("{RULE}{}", entry.name);
+        let own_name = shown.own_name.clone();
+        let in_own_bounds = own_name.map(|name| with_disabled_rule(name, Some(entry)));
+        json!({
+            "rule": entry.name,
+            "statement": entry.statement,
+            "built_in": built_in,
+            "in_own_bounds": in_own_bounds,
+        })
+    });
     let stories = gallery::STORIES
         .iter()
         .map(|(name, _)| [format!("{STORY}{name}"), (*name).into()]);
     let data = json!({
         "name": shown.name,
+        "own_name": shown.own_name,
         "label": shown.label,
         "about": shown.about,
         "bounds": shown.setup.bounds.to_string(),
         "start": shown.start,
         "is_free": shown.is_free,
+        "is_violated": shown.is_violated,
         "answer": shown.answer,
         "disabled": shown.disabled.map(|entry| entry.name),
         "examples": examples.iter().map(names).collect::<Vec<_>>(),

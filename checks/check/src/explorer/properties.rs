@@ -2,6 +2,7 @@
 
 use raftlab_actors::witness::{ENTRY_COMMITTED, ENTRY_REPLICATED, LEADER_STEPPED_DOWN};
 use raftlab_actors::{Property, Witness, label};
+use raftlab_common::Verdict;
 use raftlab_search::SearchResult;
 use raftlab_suites::main_checks::MAIN_CHECKS;
 use raftlab_traces::browse;
@@ -17,16 +18,17 @@ const ORDINARY: [&Witness; 3] = [ENTRY_REPLICATED, ENTRY_COMMITTED, LEADER_STEPP
 /// A line as stateright's page expects it: kind, name, and the path to a counterexample or example. We add the result.
 pub type Row = (Expectation, &'static str, Option<String>, &'static str);
 
-/// Returns the list for a world, with the `result` of its search if there has been one.
-pub fn rows(world: &World, result: Option<&SearchResult>) -> Vec<Row> {
-    let mut rows = property_rows(world, result);
+/// Returns the list for a world, with the `result` of its search if there has been one, and the `verdict` of `check run`
+/// on that.
+pub fn rows(world: &World, result: Option<&SearchResult>, verdict: Verdict) -> Vec<Row> {
+    let mut rows = property_rows(world, result, verdict);
     rows.extend(situation_rows(world, result));
     rows
 }
 
 /// Returns a row for each main property, and for any other property that is in the world's focus or was violated.
-fn property_rows(world: &World, result: Option<&SearchResult>) -> Vec<Row> {
-    let complete = result.filter(|result| result.is_complete());
+fn property_rows(world: &World, result: Option<&SearchResult>, verdict: Verdict) -> Vec<Row> {
+    let complete = result.filter(|_| matches!(verdict, Verdict::Verified | Verdict::Vacuous));
     let violation = result.and_then(|result| result.violation.as_ref());
 
     // If `is_violated`, the path `start`, at which the page opens, is a recorded counterexample. No search is needed.
@@ -55,10 +57,12 @@ fn property_rows(world: &World, result: Option<&SearchResult>) -> Vec<Row> {
             .as_ref()
             .and_then(|execution| path_to_violation(world, execution, property));
         let is_checked = checks_all || focus.iter().any(|other| other.name == property.name);
+        let is_found = violated.is_some_and(|violated| violated.name == property.name);
         let outcome = match complete {
-            _ if path.is_some() => "✗ violated",
+            _ if path.is_some() || is_found => "✗ violated",
             _ if !is_checked => "not checked",
             Some(result) if result.has_exercised(property) == Some(false) => "not exercised",
+            Some(_) if verdict == Verdict::Vacuous => "VACUOUS",
             Some(_) => "✔ holds",
             None => "undecided",
         };

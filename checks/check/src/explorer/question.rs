@@ -10,7 +10,8 @@ use raftlab_search::Cancellation;
 use raftlab_traces::browse;
 use raftlab_traces::execution::Execution;
 
-use super::found::{Found, world_named};
+use super::address::world_named;
+use super::found::Found;
 use super::world::{Reply, World};
 use crate::plan::Plan;
 use crate::report::{answer, guided};
@@ -84,6 +85,11 @@ fn search(
             asked
                 .percent
                 .store(covered.work * 100 / search.budget, Ordering::Relaxed);
+
+            // A search from here has only one world, so nothing is left to find once it has visited all of that.
+            if prefix.is_some() && !covered.complete.is_empty() {
+                asked.cancellation.cancel();
+            }
         }
     })?;
     let (_, answer) = results
@@ -114,7 +120,7 @@ fn found(origin: &World, question: Question, example: &Example) -> Outcome {
     if let Ok(path) = browse::path(&found.empty_world().model, labels) {
         found.path = path;
         let name = found.name();
-        if world_named(&name).is_some() {
+        if world_named(&name).is_ok() {
             return Outcome::Example(name);
         }
     }

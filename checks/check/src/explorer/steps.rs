@@ -64,7 +64,8 @@ pub fn next(world: &World, path: &str) -> Option<Value> {
 }
 
 /// Returns the execution of a path as a stream for the viewer, and the step that first violates each listed property: the
-/// main ones, the one that the world is about, and any that the last state violates.
+/// main ones, the one that the world is about, and any that the last state violates. If that is a liveness property,
+/// `sequel` has the events that violate it.
 pub fn view(world: &World, path: &str) -> Option<Value> {
     let execution = follow(&world.model, path)?;
     let mut listed: Vec<_> = MAIN_CHECKS.iter().map(|main| main.property).collect();
@@ -77,9 +78,9 @@ pub fn view(world: &World, path: &str) -> Option<Value> {
             listed.push(other);
         }
     }
-    let verdict = |property| {
+    let verdict = |property: &'static Property| {
         let step = first_violation(&world.model, &execution, property);
-        json!({"name": property.name, "violated_in": step})
+        json!({"name": property.name, "violated_in": step, "is_liveness": property.is_liveness()})
     };
     let properties: Vec<_> = listed.into_iter().map(verdict).collect();
 
@@ -88,7 +89,12 @@ pub fn view(world: &World, path: &str) -> Option<Value> {
     let replay = trace.and_then(|trace| Some(trace.stream(&trace.replay().ok()?)));
     let replay = replay.filter(|replay| replay.events.len() == execution.steps.len());
     let stream = replay.unwrap_or_else(|| stream(world, &execution));
-    Some(json!({"stream": stream, "properties": properties}))
+    Some(json!({
+        "stream": stream,
+        "ending": stream.ending,
+        "sequel": stream.sequel,
+        "properties": properties,
+    }))
 }
 
 /// Returns the number of the first step of an execution after which `property` is violated.

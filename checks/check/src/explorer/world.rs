@@ -3,25 +3,30 @@
 use raftlab_actors::main_properties::ELECTION_SAFETY;
 use raftlab_actors::{Bounds, Property, RaftModel, Setup};
 use raftlab_common::Failure;
+use raftlab_common::format::counted;
 use raftlab_suites::main_checks::MAIN_CHECKS;
 use raftlab_traces::browse;
 use raftlab_traces::gallery::{self, Counterexample};
 use raftlab_traces::trace::{Trace, TraceError};
 use serde::Serialize;
 
+use crate::plan::{can_show, disable};
+
 /// Name of the world for free play. With a disabled rule, a hyphen and the name of that rule follow.
 const FREE_PLAY: &str = "play";
 
 /// Start of the name of a world with a rule's counterexample ahead. The name of the rule follows.
-const RULE: &str = "rule-";
+pub const RULE: &str = "rule-";
 
 /// Start of the name of a world that opens at the end of an annotated counterexample. Its name follows.
 pub const STORY: &str = "story-";
 
 /// A world as the Explorer offers it.
 pub struct World {
-    /// Name in addresses.
+    /// Name in [addresses](super::address).
     pub name: String,
+    /// Name of the world with the same bounds and all rules, unless these bounds are built in. Choosing a rule keeps them.
+    pub own_name: Option<String>,
     /// Name in the page's list of worlds.
     pub label: String,
     /// Sentences above the picture, which say what the world is about.
@@ -40,11 +45,21 @@ pub struct World {
     pub trace: Option<Trace>,
     /// True if the page opens before the first step of that path, and leaves all choices to the user.
     pub is_free: bool,
-    /// The question that this path answers, and the answer.
-    pub answer: Option<(String, Reply)>,
+    /// The answer for which this path is the example.
+    pub answer: Option<Answered>,
 }
 
-/// An answer, as the page expects it.
+/// An answer, as the page expects it. It gets no reply without its question.
+#[derive(Serialize)]
+pub struct Answered {
+    /// The expression that was asked.
+    pub question: String,
+    /// The reply to it.
+    #[serde(flatten)]
+    pub reply: Reply,
+}
+
+/// The reply to a question.
 #[derive(Clone, Default, Serialize)]
 pub struct Reply {
     /// The answer in one or two words.
@@ -56,10 +71,9 @@ pub struct Reply {
 }
 
 impl World {
-    /// Returns a world that opens in its initial state.
-    pub fn new(setup: Setup) -> World {
-        let disabled = setup.weakening.and_then(gallery::of_weakening);
-        World::disabling(disabled, setup)
+    /// Returns a world with all rules, which opens in its initial state.
+    pub(super) fn new(setup: Setup) -> World {
+        World::disabling(None, setup)
     }
 
     /// Returns a world whose `setup` has the weakening of this entry of the gallery.
@@ -69,8 +83,9 @@ impl World {
             None => "All rules of Raft are on.".to_string(),
         };
         World {
-            name: "world".into(),
-            label: "The world of your command".into(),
+            name: String::new(),
+            own_name: None,
+            label: String::new(),
             about,
             disabled,
             model: browse::model(setup.clone()),
@@ -93,30 +108,42 @@ impl World {
         for check in &MAIN_CHECKS {
             let entry = gallery::find(check.rule)?;
             let both = [
-                (World::without(entry, entry.setup()), "off"),
-                (World::with(entry), "on"),
+                (World::without(entry, entry.setup()), "without", "off"),
+                (World::with(entry), "with", "on"),
             ];
-            for (world, switch) in both {
-                let label = format!("{}, rule {switch}", check.property.name);
-                worlds.push(World { label, ..world });
+            for (world, prefix, switch) in both {
+                worlds.push(World {
+                    name: format!("{prefix}-{}", entry.name),
+                    label: format!("{}, rule {switch}", check.property.name),
+                    ..world
+                });
             }
         }
         Ok(worlds)
     }
 
-    /// Returns the world of a story, of a rule or of free play that has this `name` in addresses, if there is one.
-    pub(super) fn named(name: &str) -> Option<World> {
-        let world = if let Some(story) = name.strip_prefix(STORY) {
-            World::of_story(story)?
-        } else if let Some(rule) = name.strip_prefix(RULE) {
-            World::of_rule(gallery::named(rule)?)?
-        } else {
-            World::of_free_play(name.strip_prefix(FREE_PLAY)?)?
-        };
-        Some(World {
-            name: name.into(),
-            ..world
-        })
+    /// Returns the built-in world that has this `name` in addresses: that of a story, a rule, free play or a main property.
+    pub(super) fn named(name: &str) -> Result<World, Failure> {
+        let in_trace = |error: TraceError| Failure::data(format!("in its trace, {error}"));
+        let mut stories = gallery::STORIES.iter();
+        let story = stories.find(|(story, _)| name.strip_prefix(STORY) == Some(*story));
+        if let Some((story, text)) = story {
+            return World::of_story(story, text).map_err(in_trace);
+        }
+        if let Some(rule) = name.strip_prefix(RULE) {
+            return World::of_rule(gallery::find(rule)?).map_err(in_trace);
+        }
+        if name == FREE_PLAY {
+            return Ok(World::of_free_play(None));
+        }
+        if let Some((FREE_PLAY, rule)) = name.split_once('-') {
+            return Ok(World::of_free_play(Some(gallery::find(rule)?)));
+        }
+
+        let mut worlds = World::of_main_properties()?.into_iter();
+        worlds
+            .find(|world| world.name == name)
+            .ok_or_else(|| Failure::usage(format!("no world is called `{name}`")))
     }
 
     /// Returns a world that opens after the steps of a trace, with these `bounds`. All else is as in `check replay`.
@@ -124,7 +151,7 @@ impl World {
     /// # Errors
     ///
     /// If the trace is invalid, or one of its steps is not possible.
-    pub fn of_trace(trace: Trace, bounds: Bounds) -> Result<World, TraceError> {
+    pub(super) fn of_trace(trace: Trace, bounds: Bounds) -> Result<World, TraceError> {
         let setup = Setup {
             bounds,
             ..trace.setup()?
@@ -157,12 +184,12 @@ impl World {
         })
     }
 
-    fn of_story(name: &str) -> Option<World> {
-        let (_, text) = gallery::STORIES.iter().find(|(known, _)| *known == name)?;
-        let trace = Trace::parse(text).ok()?;
-        let (title, bounds) = (trace.title.clone(), trace.setup().ok()?.bounds);
-        let world = World::of_trace(trace, bounds).ok()?;
-        Some(World {
+    fn of_story(name: &str, text: &str) -> Result<World, TraceError> {
+        let trace = Trace::parse(text)?;
+        let title = trace.title.clone();
+        let bounds = trace.setup()?.bounds;
+        let world = World::of_trace(trace, bounds)?;
+        Ok(World {
             label: name.into(),
             about: format!("{title} {}", world.about),
             ..world
@@ -170,9 +197,9 @@ impl World {
     }
 
     /// Returns a world without a rule, whose counterexample lies ahead.
-    fn of_rule(entry: &'static Counterexample) -> Option<World> {
-        let trace = Trace::parse(entry.trace).ok()?;
-        let own = trace.setup().ok()?.bounds;
+    fn of_rule(entry: &'static Counterexample) -> Result<World, TraceError> {
+        let trace = Trace::parse(entry.trace)?;
+        let own = trace.setup()?.bounds;
 
         // More room invites other steps, but the same ones may then be harmless.
         let mut worlds = [with_room(&own), own]
@@ -182,7 +209,7 @@ impl World {
         let property = entry.property;
         let advice = match &found {
             Some(world) if world.start == "/0" => {
-                format!("“{property}” is violated from the start.")
+                format!("“{property}” fails from the initial state.")
             }
             Some(_) => "“Forward” follows its counterexample.".into(),
             None => format!(
@@ -192,7 +219,7 @@ impl World {
         };
 
         let world = found.unwrap_or_else(|| World::disabling(Some(entry), entry.setup()));
-        Some(World {
+        Ok(World {
             label: "Without one rule".into(),
             about: format!("{} {advice}", world.about),
             is_free: true,
@@ -200,27 +227,32 @@ impl World {
         })
     }
 
-    /// Returns the world for free play. `suffix` is empty, or a hyphen and the name of the disabled rule.
-    fn of_free_play(suffix: &str) -> Option<World> {
-        let entry = match suffix {
-            "" => None,
-            rest => Some(gallery::named(rest.strip_prefix('-')?)?),
-        };
-
+    /// Returns the world for free play, without the rule of this entry.
+    fn of_free_play(entry: Option<&'static Counterexample>) -> World {
         // A disabled rule needs the servers and the features of its counterexample.
         let mut setup = entry.map_or_else(|| Setup::new(Bounds::default()), Counterexample::setup);
         setup.bounds = with_room(&setup.bounds);
-        Some(World {
+        World {
             label: "Free play".into(),
             is_free: true,
             ..World::without_stops(entry, setup)
-        })
+        }
     }
 
     /// Returns the property that the world is about: that of its trace, or the one that its disabled rule protects.
     pub(super) fn property(&self) -> Option<&'static Property> {
         let of_trace = self.trace.as_ref().and_then(|trace| trace.property().ok());
-        of_trace.or(self.disabled.map(Counterexample::property))
+        let to_blame = self
+            .disabled
+            .filter(|entry| can_show(entry, &self.setup.bounds));
+        of_trace.or(to_blame.map(Counterexample::property))
+    }
+
+    /// Returns whether a `name` without bounds, as in the links of 0.8.0, may stand for this world of a command.
+    pub(super) fn is_meant_by(&self, name: &str) -> bool {
+        let rule = self.disabled.map(|entry| entry.name);
+        let has_rule = rule.is_some() && name.strip_prefix("without-") == rule;
+        self.own_name.is_some() && (name == "world" || has_rule)
     }
 
     /// Returns a world whose servers keep running after a violation, so that the user can see its damage.
@@ -237,11 +269,19 @@ impl World {
     }
 
     /// Returns a world without the entry's rule. It opens at the violation, unless `setup` has no room for that.
-    pub fn without(entry: &'static Counterexample, setup: Setup) -> World {
-        let world = World {
-            name: format!("without-{}", entry.name),
-            ..World::disabling(Some(entry), setup)
-        };
+    pub(super) fn without(entry: &'static Counterexample, mut setup: Setup) -> World {
+        disable(entry, &mut setup);
+        let can_be_blamed = can_show(entry, &setup.bounds);
+
+        // As in `check weaken`, the steps go on until the property fails that the rule protects.
+        if setup.focus.is_empty() && can_be_blamed {
+            setup.focus = vec![entry.property()];
+        }
+        let world = World::disabling(Some(entry), setup);
+        if !can_be_blamed {
+            return world;
+        }
+
         let labels = labels(entry);
         let Ok(start) = browse::path(&world.model, labels.iter().cloned()) else {
             return world;
@@ -253,13 +293,13 @@ impl World {
             return world;
         }
 
-        let steps = labels.len();
         let property = entry.property;
+        let effect = match labels.len() {
+            0 => format!("“{property}” fails from the initial state"),
+            steps => format!("{} can violate “{property}”", counted(steps, "step")),
+        };
         World {
-            about: format!(
-                "Disabled: {} Without it, {steps} steps can violate “{property}”.",
-                rule(entry)
-            ),
+            about: format!("{} Without it, {effect}.", world.about),
             start,
             is_violated: true,
             ..world
@@ -275,7 +315,6 @@ impl World {
         let start = path(steps);
 
         World {
-            name: format!("with-{}", entry.name),
             about: format!(
                 "Enabled: {} This example starts with {steps} steps of the counterexample.",
                 rule(entry)
@@ -283,6 +322,16 @@ impl World {
             start: start.unwrap_or_else(|_| "/0".into()),
             ..world
         }
+    }
+}
+
+/// Reads the bounds in an address.
+pub fn parse_bounds(text: &str) -> Result<Bounds, Failure> {
+    let bounds = text.parse::<Bounds>();
+    let bounds = bounds.map_err(|error| Failure::usage(error.to_string()))?;
+    match bounds.trivial() {
+        Some(why) => Err(Failure::usage(format!("the world `{bounds}` has {why}"))),
+        None => Ok(bounds),
     }
 }
 

@@ -56,10 +56,16 @@ impl Explorer {
         body
     }
 
-    /// Waits until the search has ended.
+    /// Waits until the search of the first world has ended.
     fn final_status(&self) -> Value {
+        self.final_status_at("")
+    }
+
+    /// Waits until the search has ended in the world at this `path`, such as `/play`.
+    fn final_status_at(&self, path: &str) -> Value {
         loop {
-            let status: Value = serde_json::from_str(&self.get("/.status")).expect("a status");
+            let status = self.get(&format!("{path}/.status"));
+            let status: Value = serde_json::from_str(&status).expect("a status");
             if status["is_searching"] == false {
                 break status;
             }
@@ -79,13 +85,38 @@ impl Explorer {
         (field("about"), is_violated)
     }
 
+    /// Returns the description of a world in the page at this `path`.
+    fn described(&self, path: &str) -> Value {
+        let page = self.get(path);
+        let (_, rest) = page.split_once("data-world=\"").expect("a world");
+        let (data, _) = rest.split_once('"').expect("its end");
+        let data = data.replace("&quot;", "\"").replace("&#39;", "'");
+        let data = data.replace("&lt;", "<").replace("&gt;", ">");
+        let data = data.replace("&amp;", "&");
+        serde_json::from_str(&data).expect("JSON")
+    }
+
     /// Returns a text from the description of a world in its page.
     fn field(&self, world: &str, name: &str) -> String {
-        let page = self.get(&format!("/{world}/"));
-        let (_, rest) = page
-            .split_once(&format!("&quot;{name}&quot;:&quot;"))
-            .expect(name);
-        rest.split_once("&quot;").expect("its end").0.into()
+        let described = self.described(&format!("/{world}/"));
+        described[name].as_str().expect(name).into()
+    }
+
+    /// Returns the name of the world with which it has started.
+    fn first_world(&self) -> String {
+        self.described("/")["name"].as_str().expect("a name").into()
+    }
+
+    /// Returns the bounds and the rule of a world, the path at which it opens, and the states that can follow there.
+    fn opening(&self, world: &str) -> [String; 4] {
+        let described = self.described(&format!("/{world}/"));
+        let start = described["start"].as_str().expect("a path");
+        [
+            described["bounds"].to_string(),
+            described["disabled"].to_string(),
+            start.into(),
+            self.get(&format!("/{world}/.states{start}")),
+        ]
     }
 }
 
@@ -106,6 +137,7 @@ fn requests_of_other_sites_are_refused() {
         "GET /.status",
         "POST /.runtocompletion",
         "POST /.ask?a.leader",
+        "POST /.stop",
         "POST /.cancel",
     ] {
         for foreign in [
@@ -313,8 +345,114 @@ fn the_address_of_an_answer_works_after_a_restart() {
 
         let second = Explorer::start(&["election"]);
         let steps = second.field(world, "start").matches('/').count() - 1;
-        let text = second.field(world, "text");
+        let answer = &second.described(&format!("/{world}/"))["answer"];
+        assert_eq!(answer["question"], question.replace("%22", "\""));
+        let text = answer["text"].as_str().expect("an answer");
         assert!(text.starts_with(&format!("After step {steps},")), "{text}");
         assert_eq!(second.ask(&format!("GET /{world}-99/"), OWN_HOST).0, 404);
     }
+}
+
+#[test]
+fn a_reply_without_an_example_quotes_its_question() {
+    let explorer = Explorer::start(&["--max-term", "1"]);
+    for (question, headline) in [("a.term==2", "Not found."), ("a.leadr", "Error:")] {
+        let (_, reply) = explorer.ask(&format!("POST /.ask/0?{question}"), OWN_HOST);
+        let reply: Value = serde_json::from_str(&reply).expect("JSON");
+        assert_eq!(reply["headline"], headline);
+        assert_eq!(reply["question"], question);
+    }
+}
+
+#[test]
+fn an_address_opens_the_same_state_however_the_explorer_was_started() {
+    let other = Explorer::start(&["--servers", "2", "--without", "persist-term"]);
+    for arguments in [
+        "",
+        "--servers 3 --max-crashes 1",
+        "--without one-vote-per-term --servers 4",
+        "--without persist-vote --max-crashes 1 --property log-matching",
+        "--without stop-on-write-error --max-commands 1",
+        "lease --world 1",
+        "liveness",
+        "--at figure-8 --max-crashes 7",
+        "--at pre-vote-first",
+    ] {
+        let first = Explorer::start(&arguments.split_whitespace().collect::<Vec<_>>());
+        let world = first.first_world();
+        assert!(
+            first.opening(&world) == other.opening(&world),
+            "{arguments}"
+        );
+    }
+}
+
+#[test]
+fn the_names_of_built_in_worlds_do_not_depend_on_the_command() {
+    let plain = Explorer::start(&[]);
+    let other = Explorer::start(&["--without", "one-vote-per-term", "--servers", "4"]);
+    for world in ["with-commit-own-term", "without-one-vote-per-term"] {
+        assert!(plain.opening(world) == other.opening(world), "{world}");
+    }
+}
+
+#[test]
+fn an_address_without_a_world_says_why() {
+    let explorer = Explorer::start(&[]);
+    for (world, reason) in [
+        ("world", "no world is called `world`"),
+        ("rule-persist-vot", "persist-vote"),
+        ("world;bounds=3+servers,ter", "unknown bound `ter`"),
+        ("world;bounds=terms=0", "0 terms"),
+        ("world;bounds=terms=1;without=%3Cb%3E", "&lt;b&gt;"),
+        ("world;bounds=terms=1;witho", "`witho` has no value"),
+        ("answer;a.leader;3%20servers;;;0", "do not answer"),
+    ] {
+        let (code, page) = explorer.ask(&format!("GET /{world}/"), OWN_HOST);
+        assert!(code == 404 && page.contains(reason), "{world}: {page}");
+    }
+}
+
+#[test]
+fn a_property_holds_without_a_rule_only_if_check_run_says_so() {
+    for (options, outcome) in [
+        ("--property election-safety", "VACUOUS"),
+        ("--property log-matching", "VACUOUS"),
+        ("--property log-matching --max-crashes 1", "✔ holds"),
+    ] {
+        let arguments = format!("--without persist-vote --max-term 1 {options}");
+        let explorer = Explorer::start(&arguments.split_whitespace().collect::<Vec<_>>());
+        explorer.ask("POST /.runtocompletion", OWN_HOST);
+        let status = explorer.final_status();
+        let rows = status["properties"].as_array().expect("properties");
+        let outcomes = rows.iter().map(|row| &row[3]);
+        let verdicts: Vec<_> = outcomes
+            .filter(|shown| *shown == "VACUOUS" || *shown == "✔ holds")
+            .collect();
+        assert_eq!(verdicts, [outcome], "{arguments}");
+
+        let (_, report) = crate::json_report("explored", &format!("run {arguments}"));
+        assert_eq!(report["verdict"] == "VACUOUS", outcome == "VACUOUS");
+    }
+}
+
+#[test]
+fn the_rule_of_the_command_does_not_change_the_verdict_of_another_world() {
+    let explorer = Explorer::start(&["--without", "persist-vote"]);
+    let world = "/world;bounds=3+servers,terms=1";
+    explorer.ask(&format!("POST {world}/.runtocompletion"), OWN_HOST);
+    let status = explorer.final_status_at(world);
+    assert_eq!(status["properties"][0][3], "✔ holds");
+}
+
+#[test]
+fn a_rule_is_not_blamed_for_a_feature_that_the_bounds_lack() {
+    // Without pre-vote, a rejoining server disrupts the leader even if all rules are on.
+    let explorer = Explorer::start(&["--without", "pre-vote-first", "--max-term", "1"]);
+    let view: Value = serde_json::from_str(&explorer.get("/.view/0/0")).expect("JSON");
+    let rows = view["properties"].as_array().expect("properties");
+    assert!(
+        rows.iter().all(|row| row["violated_in"].is_null()),
+        "{rows:?}"
+    );
 }

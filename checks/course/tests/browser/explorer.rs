@@ -1,9 +1,9 @@
 //! stateright's Explorer, with our additions. These tests need no build of the course, so `.ci/run` runs them.
 
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::in_window;
-use crate::page::{LEFT, Lab, PHONE, PROJECTOR, Page, RIGHT};
+use crate::page::{DOWN, ENTER, ESCAPE, LEFT, Lab, PHONE, PROJECTOR, Page, RIGHT};
 
 /// A world with five servers, in which the first search finds two leaders.
 const FIVE_SERVERS: &str = "--servers 5 --max-term 2 --max-timeouts 2 --without one-vote-per-term";
@@ -54,6 +54,25 @@ fn append_a_write(page: &Page) {
         ],
     );
     page.see("x=1");
+}
+
+/// Checks that the lower edge of these elements is inside the window, and not under the player.
+fn check_in_sight(page: &Page, selector: &str) {
+    let are_in_sight = page.evaluate(&format!(
+        "[...document.querySelectorAll('{selector}')].map((part) => {{
+            const {{ left, bottom, width }} = part.getBoundingClientRect();
+            const hit = document.elementFromPoint(left + width / 2, bottom - 2);
+            return Boolean(hit) && !hit.closest('.rv-controls');
+        }})"
+    ));
+    let are_in_sight = are_in_sight.as_array().expect("a list");
+    assert!(!are_in_sight.is_empty(), "{selector}");
+    assert!(are_in_sight.iter().all(|part| part == true), "{selector}");
+}
+
+/// Returns the text below the field for a question.
+fn answer(page: &Page) -> Value {
+    page.evaluate("document.querySelector('output').textContent")
 }
 
 fn ask(page: &Page, question: &str) {
@@ -184,20 +203,46 @@ fn the_explorer_asks_from_here() {
         page.fill("Question", "a.term == 2");
         page.click("Ask from here");
         page.see("Not found. The search visited every state that can follow");
+        page.see("Question: a.term == 2");
     });
 }
 
 #[test]
 fn the_explorer_disables_a_rule() {
-    in_window(PROJECTOR, &explorer("--max-term 1"), |_, page| {
-        page.choose("Disabled rule", "persist-vote");
-        page.see("Disabled: persist-vote");
-        for step in 0..7 {
-            page.see(&format!("Step {step} of 7"));
-            page.click("Forward →");
-        }
-        page.see("violated in step 7");
-    });
+    in_window(
+        PROJECTOR,
+        &explorer("--max-term 1 --servers 2"),
+        |_, page| {
+            // The keys move the choice in a list, and only Enter leaves the page.
+            page.see("The start");
+            page.evaluate("window.hasStayed = true, document.querySelector('#rules').focus()");
+            for key in [DOWN, "m", DOWN] {
+                page.press(key);
+            }
+            let chosen = page.evaluate("document.querySelector('#rules').selectedOptions[0].text");
+            assert_eq!(page.evaluate("window.hasStayed"), true);
+            page.press(ENTER);
+            page.see(&format!("Disabled: {}", chosen.as_str().expect("a rule")));
+
+            // The user's bounds stay, although they are too small for this rule.
+            page.choose("Disabled rule", "persist-vote");
+            page.see("Disabled: persist-vote");
+            page.see("Bounds: 2 servers · terms <= 1");
+            page.see("VACUOUS: no violation, but these bounds do not show");
+
+            page.click("Open the rule's counterexample, in its own bounds");
+            for step in 0..7 {
+                page.see(&format!("Step {step} of 7"));
+                page.click("Forward →");
+            }
+            page.see("violated in step 7");
+
+            page.choose("Disabled rule", "commit-is-announced");
+            page.see("✗ fails from the initial state");
+            assert!(!page.text().contains("Nothing has happened yet"));
+            check_in_sight(page, "#sequel, #logs");
+        },
+    );
 }
 
 #[test]
@@ -218,6 +263,10 @@ fn the_explorer_shows_the_progress_of_a_long_search_and_cancels_it() {
         PROJECTOR,
         &explorer("--servers 5 --max-term 9"),
         |_, page| {
+            page.click("Run to completion");
+            page.click("Stop the search");
+            page.see("incomplete: the search was stopped");
+
             ask(page, "a.leader && b.leader && a.term == b.term");
             page.until("document.querySelector('.ask progress').value > 0");
             page.click("Cancel");
@@ -242,5 +291,86 @@ fn the_explorer_opens_the_link_to_an_answer_after_a_restart() {
         page.see("Yes. After step 4");
         page.see("Step 4 of 4");
         page.see("terms <= 2");
+
+        // The answer never stands under another question.
+        let other = "a.leader && b.leader && a.term == b.term";
+        page.fill("Question", other);
+        page.click("Ask from here");
+        page.see(&format!("Question: {other}"));
+        page.see("Not found.");
+        page.click("← Back");
+        page.see("Step 3 of 4");
+        assert_eq!(answer(page), "");
+        page.evaluate("history.back()");
+        page.see("Step 4 of 4");
+        page.see("Not found.");
+        page.reload();
+        page.see("Step 4 of 4");
+        assert_eq!(answer(page), "");
+
+        page.click("the question that this path answers");
+        page.see("Yes. After step 4");
+        page.see("Question: a.leader && b.candidate && b.term > a.term");
+    });
+}
+
+#[test]
+fn the_explorer_shows_the_state_of_its_address_or_says_why_not() {
+    let first = explorer("--servers 4 --max-crashes 1");
+    let root = first.url.clone();
+    let address = root.trim_start_matches("http://").trim_end_matches('/');
+    // The browser logs each failed request as an error, so this test does not check its console.
+    let page = Page::open(&first, PROJECTOR);
+    take(&page, &[("n1", "election timeout")]);
+    page.see("n1 · candidate");
+
+    // A click while the program is stopped takes effect when it returns, also with other arguments.
+    drop(first);
+    take(&page, &[("n4", "election timeout")]);
+    page.see("The Explorer does not answer");
+    page.see("Loading step 2 of 2");
+    assert!(page.text().contains("Step 1 of 1"));
+    let _second = Lab::explorer_at(address, &[]);
+    page.see("Step 2 of 2");
+    assert!(page.text().contains("n4 · candidate"));
+
+    page.reload();
+    page.see("n4 · candidate");
+    page.see("All rules of Raft are on");
+
+    for (hash, message) in [
+        ("#/steps/", "“#/steps/” is no path"),
+        ("#/steps/3/0", "“#/steps/3/0” is no path"),
+        ("#/steps/0/0/0?offset=9", "goes back 9 steps"),
+        ("#/steps/0/0/99/0", "Step 2 of this address is not possible"),
+    ] {
+        page.evaluate(&format!("location.hash = '{hash}'"));
+        page.see(message);
+        assert!(page.text().contains("n4 · follower, term 0"), "{hash}");
+    }
+
+    page.visit(&format!("{root}#/steps/0/0/0"));
+    page.see("does not say to which world its steps belong");
+    page.click("Take its steps in this world");
+    page.see("Step 2 of 2");
+}
+
+/// The name lets `.ci/run` run this, too.
+#[test]
+fn the_explorer_shares_its_viewer_with_a_replay_that_fits_and_closes_its_panel() {
+    in_window(PROJECTOR, &Lab::replay("three-to-five"), |_, page| {
+        page.see("n5");
+        check_in_sight(page, ".rv-server");
+
+        page.evaluate("location.hash = 'at=1'");
+        page.click_path("//*[contains(@class, 'rv-pill')]");
+        page.until("/term \\d/.test(document.querySelector('.rv-panel').innerText)");
+        page.press(ESCAPE);
+        page.until("document.querySelector('.rv-panel').hidden");
+
+        let without_steps = Lab::replay("commit-is-announced");
+        page.visit(&without_steps.url);
+        page.see("No step is needed");
+        check_in_sight(page, ".rv-details[open]");
     });
 }

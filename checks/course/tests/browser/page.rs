@@ -23,6 +23,8 @@ pub const END: &str = "\u{e010}";
 pub const HOME: &str = "\u{e011}";
 pub const LEFT: &str = "\u{e012}";
 pub const RIGHT: &str = "\u{e014}";
+pub const DOWN: &str = "\u{e015}";
+pub const ESCAPE: &str = "\u{e00c}";
 pub const TAB: &str = "\u{e004}";
 pub const ENTER: &str = "\u{e007}";
 
@@ -141,14 +143,34 @@ impl Lab {
 
     /// Starts `check explore` with these arguments. Another package has that program, so use `--workspace`.
     pub fn explorer(arguments: &[&str]) -> Lab {
-        let check = Path::new(env!("CARGO_BIN_EXE_raftlab")).with_file_name("check");
-        let mut command = Command::new(check);
-        command.args(["explore", "--addr", "0"]).args(arguments);
+        Lab::explorer_at("0", arguments)
+    }
+
+    /// Like [`Lab::explorer`], but on this address.
+    pub fn explorer_at(address: &str, arguments: &[&str]) -> Lab {
+        let mut command = check();
+        command.args(["explore", "--addr", address]).args(arguments);
         let (server, url) = Process::start(&mut command, "open    ");
         Lab {
             _server: Some(server),
             url,
             dir: TempDir::new().expect("a temporary directory"),
+        }
+    }
+
+    /// Uses the page that `check replay` writes for a counterexample.
+    pub fn replay(name: &str) -> Lab {
+        let dir = TempDir::new().expect("a temporary directory");
+        let file = dir.path().join("replay.html");
+        let mut command = check();
+        command
+            .args(["replay", name, "--html", "--output"])
+            .arg(&file);
+        command.output().expect("`check replay` starts");
+        Lab {
+            _server: None,
+            url: format!("file://{}", file.display()),
+            dir,
         }
     }
 
@@ -200,6 +222,10 @@ impl Lab {
 
 fn lab() -> Command {
     Command::new(env!("CARGO_BIN_EXE_raftlab"))
+}
+
+fn check() -> Command {
+    Command::new(Path::new(env!("CARGO_BIN_EXE_raftlab")).with_file_name("check"))
 }
 
 /// A page in a browser of its own.

@@ -397,6 +397,15 @@ fn the_names_of_built_in_worlds_do_not_depend_on_the_command() {
 }
 
 #[test]
+fn the_address_of_an_answer_of_version_0_8_still_opens() {
+    let world = "answer;a.leader%20%26%26%20b.candidate%20%26%26%20b.term%20%3E%20a.term;\
+                 3%20servers,terms%20%3C%3D%202;;;-0-0-0-1-3";
+    let explorer = Explorer::start(&["--servers", "2"]);
+    let answer = &explorer.described(&format!("/{world}/"))["answer"];
+    assert_eq!(answer["headline"], "Yes.");
+}
+
+#[test]
 fn an_address_without_a_world_says_why() {
     let explorer = Explorer::start(&[]);
     for (world, reason) in [
@@ -417,19 +426,19 @@ fn an_address_without_a_world_says_why() {
 fn a_property_holds_without_a_rule_only_if_check_run_says_so() {
     for (options, outcome) in [
         ("--property election-safety", "VACUOUS"),
-        ("--property log-matching", "VACUOUS"),
-        ("--property log-matching --max-crashes 1", "✔ holds"),
+        ("--property leader-append-only", "VACUOUS"),
+        ("--property leader-append-only --max-crashes 1", "✔ holds"),
     ] {
         let arguments = format!("--without persist-vote --max-term 1 {options}");
         let explorer = Explorer::start(&arguments.split_whitespace().collect::<Vec<_>>());
         explorer.ask("POST /.runtocompletion", OWN_HOST);
         let status = explorer.final_status();
         let rows = status["properties"].as_array().expect("properties");
-        let outcomes = rows.iter().map(|row| &row[3]);
-        let verdicts: Vec<_> = outcomes
-            .filter(|shown| *shown == "VACUOUS" || *shown == "✔ holds")
-            .collect();
-        assert_eq!(verdicts, [outcome], "{arguments}");
+        let shown: Vec<_> = rows.iter().map(|row| &row[3]).collect();
+        for verdict in ["VACUOUS", "✔ holds"] {
+            let is_shown = shown.iter().any(|shown| *shown == verdict);
+            assert_eq!(is_shown, verdict == outcome, "{arguments}: {shown:?}");
+        }
 
         let (_, report) = crate::json_report("explored", &format!("run {arguments}"));
         assert_eq!(report["verdict"] == "VACUOUS", outcome == "VACUOUS");
@@ -449,7 +458,7 @@ fn the_rule_of_the_command_does_not_change_the_verdict_of_another_world() {
 fn a_rule_is_not_blamed_for_a_feature_that_the_bounds_lack() {
     // Without pre-vote, a rejoining server disrupts the leader even if all rules are on.
     let explorer = Explorer::start(&["--without", "pre-vote-first", "--max-term", "1"]);
-    let view: Value = serde_json::from_str(&explorer.get("/.view/0/0")).expect("JSON");
+    let view: Value = serde_json::from_str(&explorer.get("/.view/0/2")).expect("JSON");
     let rows = view["properties"].as_array().expect("properties");
     assert!(
         rows.iter().all(|row| row["violated_in"].is_null()),

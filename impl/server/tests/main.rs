@@ -8,6 +8,7 @@ mod guard;
 mod health;
 mod limits;
 mod lost_data;
+mod metrics;
 mod names;
 mod process;
 mod program;

@@ -647,39 +647,6 @@ fn sigterm_stops_a_server_that_is_paused_or_has_a_stalled_disk() {
     assert_eq!(cluster.terminate_at_once(leader), Some(EXIT_IO));
 }
 
-/// Metrics that etcd has, too, must have the same names.
-#[test]
-fn metrics_have_the_same_names_as_in_etcd() {
-    let cluster = Cluster::start("metrics", &[]);
-    cluster.request("/v1/kv", r#"{"op":"put","key":"k","value":"v"}"#);
-    let text = cluster
-        .get(cluster.wait_for_leader(), "/metrics")
-        .unwrap()
-        .body;
-
-    for name in [
-        "raftlab_has_leader 1",
-        "raftlab_is_leader 1",
-        "raftlab_leader_changes_seen_total 1",
-        "raftlab_proposals_committed_total",
-        "raftlab_proposals_applied_total",
-        "raftlab_proposals_pending",
-        "raftlab_proposals_failed_total 0",
-        "raftlab_wal_fsync_duration_seconds_count",
-        "raftlab_peer_round_trip_time_seconds{to=\"n",
-        "raftlab_snapshot_taken_total 0",
-        "raftlab_quorum_ack_age_seconds",
-        "raftlab_peer_match_lag{to=\"n",
-        "raftlab_messages_sent_total{type=\"append_entries\"}",
-        "raftlab_votes_total{kind=\"pre_vote\",result=\"granted\"}",
-        "raftlab_member{server=\"n3\",standing=\"voter\"} 1",
-        "raftlab_datagrams_dropped_total{reason=\"wrong_seal\"} 0",
-    ] {
-        assert!(text.contains(name), "{name} is missing from:\n{text}");
-    }
-    assert!(text.ends_with("# EOF\n"));
-}
-
 /// Small file system. Mounting it requires privileges.
 pub struct SmallDisk(std::path::PathBuf);
 

@@ -84,7 +84,10 @@ impl Sample {
             let (_, value) = names.iter().find_map(|name| values(page, name).next())?;
             Some(value)
         };
-        let cpu_seconds = first_of(&["raftlab_process_cpu_seconds", "process_cpu_seconds_total"]);
+        let cpu_seconds = first_of(&[
+            "raftlab_process_cpu_seconds_total",
+            "process_cpu_seconds_total",
+        ]);
         let rss_bytes = first_of(&[
             "raftlab_process_resident_memory_bytes",
             "process_resident_memory_bytes",

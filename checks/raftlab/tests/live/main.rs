@@ -127,6 +127,8 @@ fn check_record_of_faults(record: &Record) {
     assert_eq!(record.setup.seed, 7);
     assert!(record.history.len() > 100);
     assert!(!record.monitoring.load.is_empty());
+    let samples = &record.monitoring.samples;
+    assert!(samples.iter().any(|sample| sample.cpu_seconds.is_some()));
 
     // Each of the three faults has taken effect.
     let counts = record.fired.iter().flatten();

@@ -311,7 +311,10 @@ fn timing(page: &mut Page<'_>, metrics: &Metrics) -> fmt::Result {
 fn disk(page: &mut Page<'_>, metrics: &Metrics) -> fmt::Result {
     let SyncCounts { buckets, sum_us } = metrics.syncs.counts();
     let total = buckets.iter().sum();
-    let upper_bounds = SYNC_BUCKETS_US.map(seconds).into_iter().chain([f64::MAX]);
+    let upper_bounds = SYNC_BUCKETS_US
+        .map(seconds)
+        .into_iter()
+        .chain([f64::INFINITY]);
     let buckets: Vec<(f64, u64)> = upper_bounds.zip(buckets).collect();
 
     let name = "wal_fsync_duration_seconds";
@@ -458,7 +461,7 @@ fn process(page: &mut Page<'_>, metrics: &Metrics) -> fmt::Result {
     page.add(
         "process_cpu_seconds",
         "CPU time used by this process",
-        ConstGauge::new(usage.cpu_time.as_secs_f64()),
+        ConstCounter::new(usage.cpu_time.as_secs_f64()),
     )?;
     page.add(
         "process_resident_memory_bytes",

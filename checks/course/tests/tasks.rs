@@ -17,6 +17,10 @@ const SPLIT: &str =
 /// The lines that reach the first goal of Figure 8. In an attempt, `OVERWRITE` stands for them.
 const OVERWRITE: &str = "start n5; start n4; start n3; wait 8s";
 
+/// The lines that reach the first goal of the last lesson. In an attempt, `GROW` stands for them.
+const GROW: &str = "propose add n4; wait 1s; propose promote n4; wait 1s; \
+                    propose add n5; wait 1s; propose promote n5; wait 1s";
+
 /// A button that a hint can quote.
 pub struct Button {
     label: &'static str,
@@ -71,7 +75,10 @@ impl Task {
 
     /// Plays the task with these lines, which may also be separated by semicolons.
     fn attempt(&self, lines: &str) -> Session {
-        let lines = lines.replace("OVERWRITE", OVERWRITE).replace("; ", "\n");
+        let lines = lines
+            .replace("OVERWRITE", OVERWRITE)
+            .replace("GROW", GROW)
+            .replace("; ", "\n");
         play(&example::continued(&self.start, &lines))
     }
 
@@ -262,6 +269,8 @@ const NEAR_MISSES: &[(&str, &str)] = &[
     ("lease", "isolate {first-leader}; wait 8s; put x 2 to leader; wait 1s; get x to {first-leader}; wait 4s"),
     ("bypassed", "partition n1 | n2,n3; put x 1 to n1; wait 4s"),
     ("bypassed", "grow 5; partition n4,n5 | n1,n2,n3; put x 1 to n4; wait 4s"),
+    // The write fails in another minority than that of the first servers.
+    ("bypassed", "GROW; move-leader n4; wait 1s; partition n1,n2 | n3,n4,n5; isolate n3; put x 1 to n4; wait 4s"),
 ];
 
 #[test]
@@ -356,6 +365,10 @@ const DEAD_ENDS: &[(&str, &str, Option<&str>)] = &[
     ("membership", "propose add n4", Some("“Promote”")),
     ("membership", "propose add n4; wait 1s; propose promote n4", None),
     ("slow-disk", "slow-disk {first-leader} 200ms; put x 1", Some("slow enough")),
+    ("snapshot", "kill {follower-1}; propose remove {follower-1}", Some("Start over")),
+    ("bypassed", "propose remove {follower-1}", Some("Start over")),
+    ("bypassed", "kill {follower-1}; kill {follower-2}", Some("No majority")),
+    ("bypassed", "GROW; kill n1; kill n2; kill n3", Some("No leader")),
 ];
 
 #[test]
@@ -368,6 +381,48 @@ fn the_advice_fits_what_the_learner_has_done() {
             _ => advice.is_none() && words.is_none(),
         };
         assert!(fits, "{name}: {lines}: {advice:?}");
+    }
+}
+
+#[test]
+fn the_hints_of_the_last_lesson_lead_to_its_goal_if_a_new_member_leads() {
+    let task = Task::new("bypassed", 0);
+    for leader in ["n4", "n5"] {
+        let mut done =
+            format!("GROW; move-leader {leader}; wait 1s; kill n3; isolate n1; wait 100ms");
+        for (button, line) in [
+            ("Heal", "heal"),
+            ("Restart", "start n3"),
+            ("Election timeout", "timeout n2"),
+            ("Partition", "partition n1,n2 | n3,n4,n5"),
+            ("Write to it", "put x 1 to n2"),
+        ] {
+            let hint = task.hint(&done).expect(line);
+            assert!(hint.contains(&format!("“{button}”")), "{done}: {hint}");
+            done = format!("{done}; {line}; wait 4s");
+        }
+        assert_eq!(task.open_goals(&done), 0, "{done}");
+    }
+}
+
+#[test]
+fn only_a_member_that_joins_counts_as_new_in_a_snapshot() {
+    let task = Task::new("snapshot", 0).resized(5);
+    let writes = "wait 1s; put x 1; put x 2; put x 3; put x 4; put x 5; put x 6; wait 1s";
+    for (lines, open_goals) in [
+        ("kill {follower-1}; propose add n6", 1),
+        ("kill {follower-1}; propose remove {follower-2}", 2),
+        (
+            "propose add n6; wait 1s; kill {follower-1}; propose promote n6",
+            2,
+        ),
+        (
+            "kill {follower-1}; propose remove {follower-1}; wait 1s; propose add n6",
+            2,
+        ),
+    ] {
+        let open = task.open_goals(&format!("{lines}; {writes}"));
+        assert_eq!(open, open_goals, "{lines}");
     }
 }
 

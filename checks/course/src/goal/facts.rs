@@ -39,6 +39,8 @@ pub const FACTS: &[(&str, Fact)] = &[
     ("no majority is connected", situations::no_majority_is_connected),
     ("a link is cut", situations::link_is_cut),
     ("a server is a learner", situations::server_is_learner),
+    ("only a new member leads", situations::only_new_member_leads),
+    ("one of the first servers is removed", situations::founder_is_removed),
     ("the leader has a slow disk", situations::leader_has_slow_disk),
     ("the last write went to a follower", situations::last_write_went_to_follower),
     ("no write is uncommitted", situations::no_write_is_uncommitted),

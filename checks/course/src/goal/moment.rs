@@ -153,6 +153,11 @@ pub fn contains(state: &ServerState, entry: &LogEntry) -> bool {
         .any(|other| other.index == entry.index && other.term == entry.term)
 }
 
+/// Returns whether a server's configuration has a voter or a learner with this name.
+pub fn has_member(state: &ServerState, name: &String) -> bool {
+    state.voters.contains(name) || state.learners.contains(name)
+}
+
 pub fn last_index(state: &ServerState) -> u64 {
     match state.log.last() {
         Some(entry) => entry.index,

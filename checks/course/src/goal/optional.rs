@@ -3,7 +3,7 @@
 use raftlab_common::format::{float, latency};
 use raftlab_viewer::stream::{Role, Status};
 
-use super::moment::{Actor, Moment, last_index, writes};
+use super::moment::{Actor, Moment, has_member, last_index, writes};
 use crate::observed::Measurement;
 
 /// Duration of a very slow write, in microseconds. It is the longest election timeout with the usual settings.
@@ -81,13 +81,32 @@ pub fn log_has_moved(now: &Moment<'_>) -> Option<String> {
 pub fn down_server_misses_snapshot(now: &Moment<'_>) -> Option<String> {
     let (name, leader) = now.leaders().next()?;
     let index = leader.snapshot?;
-    let (down, _) = now.after.iter().find(|(_, state)| {
-        let is_down_member = state.status == Status::Down && !state.voters.is_empty();
-        is_down_member && last_index(state) < index && state.members != leader.snapshot_members
-    })?;
-    Some(format!(
-        "while {down} is down, the members change, and {name} replaces its log up to index {index} by a snapshot"
-    ))
+    let members = members_up_to(now, index)?;
+
+    now.after.iter().find_map(|(down, state)| {
+        // A server that has not joined yet knows no voters.
+        let is_member = members.contains(&down) && !state.voters.is_empty();
+        if state.status != Status::Down || !is_member || last_index(state) >= index {
+            return None;
+        }
+
+        let new = members
+            .iter()
+            .find(|member| !has_member(state, member))?;
+        Some(format!(
+            "while {down} is down, {new} joins, and {name} replaces its log up to index {index} by a snapshot"
+        ))
+    })
+}
+
+/// Returns the voters and learners in a snapshot that ends at this index.
+fn members_up_to<'a>(now: &Moment<'a>, index: u64) -> Option<Vec<&'a String>> {
+    let configurations = now.observed.configurations.iter();
+    let members = configurations
+        .filter(|configuration| configuration.committed_at.is_some())
+        .map(|configuration| &configuration.members)
+        .rfind(|members| members.since.is_some_and(|since| since <= index))?;
+    Some(members.voters.iter().chain(&members.learners).collect())
 }
 
 pub fn snapshot_brings_configuration(now: &Moment<'_>) -> Option<String> {
@@ -221,10 +240,11 @@ pub fn replaced_leader_has_skewed_clock(now: &Moment<'_>) -> Option<String> {
 
 // A membership change that does not bypass the log
 
-/// With the first configuration, these servers would have been a majority of their own.
+/// With the first configuration, these servers would have been a majority of their own. Their side must have a leader,
+/// because a follower refuses writes without a partition, too.
 pub fn founders_are_in_minority(now: &Moment<'_>) -> Option<String> {
     let founders = &now.observed.configurations.first()?.members;
-    now.running().find_map(|(name, state)| {
+    now.leaders().find_map(|(name, state)| {
         let on_its_side = |voters: &[String]| {
             let mut side = voters.to_vec();
             side.retain(|voter| !now.is_cut(name, voter));

@@ -2,7 +2,7 @@
 
 use raftlab_viewer::stream::LogEntry;
 
-use super::moment::{Moment, contains, writes};
+use super::moment::{Moment, contains, has_member, writes};
 
 /// Time in which the servers of a lesson notice that a fault has ended, in microseconds: a heartbeat, and its answers.
 const JUST_NOW_US: u64 = 600_000;
@@ -19,6 +19,20 @@ pub fn link_is_cut(now: &Moment<'_>) -> Option<String> {
 
 pub fn server_is_learner(now: &Moment<'_>) -> Option<String> {
     let holds = now.leaders().any(|(_, state)| !state.learners.is_empty());
+    holds.then(String::new)
+}
+
+pub fn only_new_member_leads(now: &Moment<'_>) -> Option<String> {
+    let founders = &now.observed.configurations.first()?.members.voters;
+    let has_leader = now.leaders().next().is_some();
+    let holds = has_leader && now.leaders().all(|(name, _)| !founders.contains(name));
+    holds.then(String::new)
+}
+
+pub fn founder_is_removed(now: &Moment<'_>) -> Option<String> {
+    let founders = &now.observed.configurations.first()?.members.voters;
+    let (_, leader) = now.leaders().max_by_key(|(_, state)| state.term)?;
+    let holds = founders.iter().any(|name| !has_member(leader, name));
     holds.then(String::new)
 }
 

@@ -1,8 +1,7 @@
 // Resolves `#page/…` and `#viewer/…` for Node.js, as the page's import map does for browsers.
 // Usage: node --import ./import-map.js --test
 
-import { register } from "node:module";
-import { isMainThread } from "node:worker_threads";
+import { registerHooks } from "node:module";
 
 const FOLDERS = {
   "#page": "../../src/page",
@@ -10,7 +9,7 @@ const FOLDERS = {
 };
 
 /** The hook that Node.js calls for each import. */
-export function resolve(specifier, context, nextResolve) {
+function resolve(specifier, context, nextResolve) {
   const [prefix, file] = specifier.split("/");
   if (!Object.hasOwn(FOLDERS, prefix)) return nextResolve(specifier, context);
 
@@ -18,5 +17,4 @@ export function resolve(specifier, context, nextResolve) {
   return { url: url.href, format: "module", shortCircuit: true };
 }
 
-// Node.js loads this file a second time, on the thread on which it runs hooks.
-if (isMainThread) register(import.meta.url);
+registerHooks({ resolve });

@@ -35,7 +35,7 @@ import {
   expireNotice,
   find,
   notify,
-  notifyQuietly,
+  notifyProgress,
   showError,
 } from "#page/widgets.js";
 import { html } from "#viewer/dom.js";
@@ -99,7 +99,7 @@ export class Lab {
       addressBar,
       learner: this.learner,
       now: () => this.viewer.time,
-      notify: notifyQuietly,
+      notify: notifyProgress,
     });
   }
 
@@ -222,7 +222,7 @@ export class Lab {
       // The scenario of a new cluster has only the lines `up` and `wait`.
       const isNewCluster = run.lines.length === 2;
       if (isNewCluster) {
-        notifyQuietly(
+        notify(
           "Click a server, a link or a message to cause a fault, and watch how Raft responds.",
         );
       }
@@ -285,7 +285,7 @@ export class Lab {
       notify(`What came after ${timeText(actionTime, "us")} is replaced.`, undo);
     } else if (withoutWaiting(line) && time > actionTime) {
       const seconds = ((time - actionTime) / 1e6).toFixed(1);
-      notifyQuietly(`The client had to wait ${seconds} s, until the servers were ready again.`);
+      notify(`The client had to wait ${seconds} s, until the servers were ready again.`);
       this.#noticeTime = viewer.time;
     }
     this.#slideView?.noteAction();

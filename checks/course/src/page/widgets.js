@@ -2,7 +2,7 @@
 
 import { isAbandoned, noticeOf } from "#page/engine.js";
 import { readingTime } from "#page/reading.js";
-import { html, withCode } from "#viewer/dom.js";
+import { classes, html, withCode } from "#viewer/dom.js";
 
 /**
  * Returns the first element that matches a selector. Its type depends on `index.html`.
@@ -26,27 +26,34 @@ export function blurAfterMouseClick(event) {
 
 /** Shows a sentence with any buttons after it, and scrolls to it. `null` removes it. */
 export function notify(text, ...buttons) {
-  notifyQuietly(text, ...buttons);
-  if (text) find("#notice").scrollIntoView({ block: "nearest" });
+  drawNotice("", text, buttons);
 }
 
 /** Like `notify`, for news that is no warning. */
 export function notifySuccess(text) {
-  notify(text);
-  find("#notice").classList.add("success");
+  drawNotice("success", text);
 }
 
-/** Like `notify`, but never scrolls the page. */
-export function notifyQuietly(text, ...buttons) {
+/** Like `notify`, for work that is about to end. That is no reason to scroll the page. */
+export function notifyProgress(text) {
+  drawNotice("progress", text);
+}
+
+/**
+ * @param {"" | "success" | "progress"} look
+ * @param {string | null} text
+ * @param {Element[]} buttons
+ */
+function drawNotice(look, text, buttons = []) {
   const notice = find("#notice");
-  notice.classList.remove("success");
+  notice.className = classes("strip", look);
   if (!text) {
     notice.replaceChildren();
     return;
   }
-  placeNotice();
   const dismiss = button("×", () => notify(null), { "aria-label": "Dismiss" });
   notice.replaceChildren(html("span", {}, withCode(text)), ...buttons, dismiss);
+  placeNotice();
 }
 
 /** Removes the present notice after the time that it takes to read it, unless another one comes. */
@@ -71,6 +78,12 @@ export function placeNotice() {
   } else if (notice.parentElement !== place) {
     place.append(notice);
   }
+  if (notice.matches(":empty, .progress")) return;
+
+  // In a narrow window, the controls stay at the bottom, and cover what lies there.
+  const controls = notice.closest("#viewer")?.querySelector(".rv-controls");
+  notice.style.setProperty("--covered", `${controls?.clientHeight ?? 0}px`);
+  notice.scrollIntoView({ block: "nearest" });
 }
 
 /** Shows an error, unless it only says that a call was abandoned for a newer one. */

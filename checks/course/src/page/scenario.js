@@ -45,6 +45,45 @@ function waitLine(us) {
 }
 
 /**
+ * Returns the comment at the end of a row with the spaces before it, or "" if there is none.
+ * @param {string} row
+ */
+function commentOf(row) {
+  return /\s*#.*/.exec(row)?.[0] ?? "";
+}
+
+/**
+ * Returns the rows of a text without what playback changes, which is the time of each `wait`.
+ * @param {string} text
+ */
+export function lastingRows(text) {
+  const rows = text.split("\n").map((row) => row.replace(/^\s*wait\s+\S+/, "").trim());
+  return rows.filter(Boolean);
+}
+
+/**
+ * Returns whether a scenario does anything that `start` does not, except to wait. Its size and its
+ * seed may differ.
+ * @param {string} text
+ * @param {string} start
+ */
+export function hasActions(text, start) {
+  const commands = (scenario) => lastingRows(scenario).filter((row) => !/^(#|seed\s)/.test(row));
+  const given = commands(start);
+  const resized = resizedCluster(text, clusterSize(start));
+  return commands(resized).some((command, index) => command !== given[index]);
+}
+
+/**
+ * Returns the beginning of a scenario, up to its line `up`. No action changes that, and neither
+ * does playback.
+ * @param {string} text
+ */
+export function heading(text) {
+  return /^[^]*?^\s*up\b.*/m.exec(withoutRule(text, null))?.[0] ?? text;
+}
+
+/**
  * Returns the last value that a flag of the servers was given up to a time, if any.
  * @param {Run} run
  */
@@ -66,7 +105,7 @@ export function lastActionTime(run) {
 
 /**
  * Cuts a scenario off at a time in microseconds. Returns the remaining `text`, and `isPast`, which
- * is true if any action was cut off.
+ * is true if any action was cut off. Comments stay, up to the first such action.
  * @param {Run} run
  */
 export function upTo(run, time) {
@@ -82,14 +121,27 @@ export function upTo(run, time) {
   const lastKept = run.lines.findLast((line) => isBefore(line, time));
   const kept = rows.slice(0, lastKept.line);
 
-  // A wait that is still going on at that time is shortened.
   const dropped = run.lines.filter((line) => !isBefore(line, time));
-  if (dropped.length > 0 && dropped[0].from_us < time) {
-    kept.push(waitLine(time - dropped[0].from_us));
+  const firstAction = dropped.find((line) => !isKind(line, "wait", "expect", "violates"));
+  const lastNumber = firstAction ? firstAction.line - 1 : rows.length;
+  for (let number = lastKept.line + 1; number <= lastNumber; number++) {
+    const line = dropped.find((other) => other.line === number);
+    const rest = remainder(rows[number - 1], line, time);
+    if (rest) kept.push(rest);
   }
+  return { text: kept.join("\n").trimEnd(), isPast: Boolean(firstAction) };
+}
 
-  const isPast = dropped.some((line) => !isKind(line, "wait", "expect", "violates"));
-  return { text: kept.join("\n").trimEnd(), isPast };
+/**
+ * Returns what stays of a row that is no action, and that has not ended at the time of a cut.
+ * @param {string} row
+ * @param {Run["lines"][0] | undefined} line Its command, if it has one.
+ * @param {number} time
+ */
+function remainder(row, line, time) {
+  if (line?.from_us < time) return waitLine(time - line.from_us) + commentOf(row);
+  if (line && isKind(line, "violates")) return `# ${row}`;
+  return commentOf(row).trim();
 }
 
 /** @param {Run["lines"][0]} line */
@@ -110,9 +162,10 @@ export function extended(run, us) {
   if (run.is_final || isKind(last, "expect")) return null;
   if (!isKind(last, "wait")) return `${run.text.trimEnd()}\n${waitLine(us)}\n`;
 
-  const earlierRows = run.text.split("\n").slice(0, last.line - 1);
-  const longerWait = waitLine(last.until_us - last.from_us + us);
-  return `${[...earlierRows, longerWait].join("\n")}\n`;
+  const rows = run.text.trimEnd().split("\n");
+  const index = last.line - 1;
+  rows[index] = waitLine(last.until_us - last.from_us + us) + commentOf(rows[index]);
+  return `${rows.join("\n")}\n`;
 }
 
 /** Returns the servers that a scenario has removed, so that no later line can name them. */
@@ -122,12 +175,12 @@ export function removedServers(text) {
 
 /** Returns the name of the disabled rule, if there is one. */
 export function disabledRule(text) {
-  return /^up\b.*--without[ =](\S+)/m.exec(text)?.[1];
+  return /^up\b[^#\n]*--without[ =](\S+)/m.exec(text)?.[1];
 }
 
 /** Returns the scenario with this rule disabled and all others enabled. `null` enables all. */
 export function withoutRule(text, rule) {
-  return text.replace(/^up\b.*$/m, (upLine) => {
+  return text.replace(/^up\b.*?(?= *#|$)/m, (upLine) => {
     const withAllRules = upLine.replace(/ --without[ =]\S+/g, "");
     return rule ? `${withAllRules} --without ${rule}` : withAllRules;
   });

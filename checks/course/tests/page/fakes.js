@@ -128,8 +128,26 @@ function refuseIfImpossible(text, row, line) {
   if (row.includes("to leader") && text.includes("kill n3")) throw new Refusal("no leader", line);
 }
 
-/** Follows a link, and returns the session with its surroundings. Set `stage.time` to seek. */
-export async function openSession(parts) {
+/** Returns a storage like the browser's, with these items. */
+export function fakeStorage(contents = {}) {
+  const items = new Map(Object.entries(contents));
+  return {
+    getItem: (key) => items.get(key) ?? null,
+    setItem: (key, value) => items.set(key, value),
+    removeItem: (key) => items.delete(key),
+  };
+}
+
+/** Returns the storage of a learner who has the seed 3, and has solved nothing. */
+export function newBrowser() {
+  return fakeStorage({ "raftlab-progress": JSON.stringify({ seed: 3, solved: {} }) });
+}
+
+/**
+ * Follows a link in a new tab of a browser, and returns the session with its surroundings. Set
+ * `stage.time` to seek. `follow` opens the address to which the tab has gone.
+ */
+export async function openSession(parts, browser = newBrowser()) {
   const window = new FakeWindow();
   const addressBar = new AddressBar(window);
   const engine = new FakeEngine();

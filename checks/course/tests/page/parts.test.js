@@ -9,6 +9,7 @@ import { Learner } from "#page/learner.js";
 import { readingTime } from "#page/reading.js";
 import {
   disabledRule,
+  extended,
   readLine,
   resizedCluster,
   upTo,
@@ -17,7 +18,7 @@ import {
 } from "#page/scenario.js";
 import { Turns } from "#page/turns.js";
 
-import { play } from "./fakes.js";
+import { fakeStorage, play } from "./fakes.js";
 
 test("actions run in order, even after one has failed", async () => {
   const log = [];
@@ -36,6 +37,26 @@ test("actions run in order, even after one has failed", async () => {
 test("an expectation becomes a wait when a scenario is cut", () => {
   const run = play("up 3\nexpect leader within 1s\nwait 2s");
   assert.equal(upTo(run, 1_500_000).text, "up 3\nwait 1s  # expect leader within 1s\nwait 500ms");
+});
+
+test("playback and the next action keep the comments on and after the last wait", () => {
+  const run = play("up 3\n# Before.\nwait 2s # On.\n# After.\n");
+  assert.equal(extended(run, 4e6), "up 3\n# Before.\nwait 6s # On.\n# After.\n");
+  assert.equal(upTo(run, 1e6).text, "up 3\n# Before.\nwait 1s # On.\n# After.");
+  assert.equal(upTo(run, 3e6).text, run.text.trimEnd());
+});
+
+test("a cut keeps what was typed, up to the first action that it replaces", () => {
+  const run = play("up 3\nwait 2s\nviolates safety\nwait 1s # Mine.\nkill n1 # Gone.\n# Gone.");
+  const text = "up 3\nwait 1s\n# violates safety\n# Mine.";
+  assert.deepEqual(upTo(run, 1e6), { text, isPast: true });
+});
+
+test("a rule is disabled before the comment on its line, and never by that comment", () => {
+  const text = "up 3  # Try --without persist-vote.\nwait 1s";
+  assert.equal(disabledRule(text), undefined);
+  assert.equal(withoutRule(text, null), text);
+  assert.equal(withoutRule(text, "first"), text.replace("up 3", "up 3 --without first"));
 });
 
 test("at most one rule is disabled", () => {
@@ -61,11 +82,7 @@ test("a longer caption gets more time to be read, and the fastest playback gets 
 });
 
 test("tabs share the seed and the solutions", () => {
-  const items = new Map();
-  const storage = {
-    getItem: (key) => items.get(key) ?? null,
-    setItem: (key, value) => items.set(key, value),
-  };
+  const storage = fakeStorage();
   const firstTab = new Learner(() => storage, assert.fail);
   const secondTab = new Learner(() => storage, assert.fail);
 
@@ -78,11 +95,7 @@ test("tabs share the seed and the solutions", () => {
 
 test("the progress of version 0.7.0 opens", () => {
   const file = new URL("../stored/0.7.0/raftlab-progress.json", import.meta.url);
-  const items = new Map([["raftlab-progress", readFileSync(file, "utf8")]]);
-  const storage = {
-    getItem: (key) => items.get(key) ?? null,
-    setItem: (key, value) => items.set(key, value),
-  };
+  const storage = fakeStorage({ "raftlab-progress": readFileSync(file, "utf8") });
   const learner = new Learner(() => storage, assert.fail);
 
   learner.solve("election");

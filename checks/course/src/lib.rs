@@ -64,6 +64,7 @@ pub const QUESTION_BYTES_MAX: usize = 1 << 20;
 /// The page's JavaScript modules, besides those of the viewer.
 const MODULES: &[viewer::Module] = &[
     ("#page/address.js", include_str!("page/address.js")),
+    ("#page/attempts.js", include_str!("page/attempts.js")),
     ("#page/cases.js", include_str!("page/cases.js")),
     ("#page/checker.js", include_str!("page/checker.js")),
     ("#page/choices.js", include_str!("page/choices.js")),
@@ -98,6 +99,7 @@ const MODULES: &[viewer::Module] = &[
     ("#page/screen.js", include_str!("page/screen.js")),
     ("#page/session.js", include_str!("page/session.js")),
     ("#page/task.js", include_str!("page/task.js")),
+    ("#page/texts.js", include_str!("page/texts.js")),
     ("#page/turns.js", include_str!("page/turns.js")),
     ("#page/widgets.js", include_str!("page/widgets.js")),
 ];

@@ -17,6 +17,8 @@ export class AddressBar {
   #window;
   /** The address of what the page shows. It lags behind while something else is being opened. */
   #shown = null;
+  /** The value of `isOwn` at that address. */
+  #isShownOwn = false;
   #token = "";
 
   /** @param {Pick<Window, "location" | "history" | "addEventListener" | "sessionStorage">} window */
@@ -42,15 +44,16 @@ export class AddressBar {
     return this.#depth > 0;
   }
 
-  /** True if the user's own actions have led here. Somebody else's link must not count as progress. */
+  /** True if all actions in the address are the user's own. Only then do they count as progress. */
   get isOwn() {
     return Boolean(this.#window.history.state?.isOwn);
   }
 
-  /** Records that the address is the result of the user's own action. */
+  /** Records that the page shows the address, and that it has no actions of somebody else. */
   claim() {
     const { history, location } = this.#window;
     history.replaceState({ ...history.state, isOwn: true }, "", location.hash);
+    this.markShown();
   }
 
   get #depth() {
@@ -80,11 +83,12 @@ export class AddressBar {
   /** Records that the page now shows what the address names. */
   markShown() {
     this.#shown = this.#window.location.hash;
+    this.#isShownOwn = this.isOwn;
   }
 
   /** Returns to the address of what the page shows, after another one could not be opened. */
   restore() {
-    this.#window.history.replaceState(null, "", this.#shown || "#");
+    this.#window.history.replaceState({ isOwn: this.#isShownOwn }, "", this.#shown || "#");
   }
 
   /** Follows a link. The page then opens it, as it does after the back button. */
@@ -99,9 +103,10 @@ export class AddressBar {
     this.markShown();
   }
 
-  /** Adds the result of an action to the history. */
+  /** Adds the result of an action to the history. The earlier actions remain whose they were. */
   push(parts) {
-    this.#window.history.pushState({ depth: this.#depth + 1, isOwn: true }, "", address(parts));
+    const state = { depth: this.#depth + 1, isOwn: this.isOwn };
+    this.#window.history.pushState(state, "", address(parts));
     this.markShown();
   }
 

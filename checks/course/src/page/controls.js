@@ -8,7 +8,7 @@ import { linkChoices, messageChoices, serverChoices } from "#page/choices.js";
 import { throwForAuthor } from "#page/engine.js";
 import { partitionForm, settingsForm } from "#page/forms.js";
 import { closeMenu, openMenu } from "#page/menus.js";
-import { readLine, writeLine } from "#page/scenario.js";
+import { isLesson, readLine, writeLine } from "#page/scenario.js";
 import { blurAfterMouseClick, download, notify, openPanel } from "#page/widgets.js";
 import { messageFields, messageTitle, serverFields } from "#viewer/fields.js";
 import { roleName, timeText } from "#viewer/words.js";
@@ -237,9 +237,15 @@ async function copyLink(lab) {
 }
 
 /** @param {Lab} lab */
-function saveScenario(lab) {
-  download(lab.editor.text, "session.scenario");
-  notify("Saved. To repeat this session exactly, run `raftlab run session.scenario`.");
+function saveScenario({ editor }) {
+  download(editor.text, "session.scenario");
+  if (editor.isEdited) {
+    notify("Saved the draft, which has not been run. To check it, press “Run this text”.");
+  } else if (isLesson(editor.text)) {
+    notify("Saved the lesson. To open it again, paste it here, and press “Run this text”.");
+  } else {
+    notify("Saved. To repeat this session exactly, run `raftlab run session.scenario`.");
+  }
 }
 
 /** @param {Lab} lab */

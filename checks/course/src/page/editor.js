@@ -1,20 +1,26 @@
 // The panel "Text", in which the user edits the scenario or the lesson.
 
 /** @import { Catalogue } from "#page/answers.js" */
+/** @import { Original, Texts } from "#page/texts.js" */
 import { find } from "#page/widgets.js";
 import { html, withCode } from "#viewer/dom.js";
 
 export class Editor {
   /** @type {HTMLTextAreaElement} */
   #box = find("#text textarea");
-  /** Name under which the draft for the shown text is stored. */
-  #key = "";
-  /** Edited texts that have not been run yet, by those names. The tab's storage has them too. */
-  #drafts = new Map();
+  #texts;
+  /** @type {Original} */
+  #original = { text: "", lesson: null };
 
-  /** @param {Catalogue["syntax"]} syntax Everything that can be typed. */
-  constructor(syntax) {
-    this.#box.addEventListener("input", () => this.#keep(this.text));
+  /**
+   * @param {Catalogue["syntax"]} syntax Everything that can be typed.
+   * @param {Texts} texts
+   */
+  constructor(syntax, texts) {
+    this.#texts = texts;
+    this.#box.addEventListener("input", () => this.#edit(this.text));
+    // Another tab may edit the same draft, and neither tab must write an old one back.
+    addEventListener("storage", () => this.#draw());
     find("#syntax").replaceChildren(...syntax.map(syntaxSection));
   }
 
@@ -23,29 +29,45 @@ export class Editor {
   }
 
   get isEdited() {
-    return this.#box.value !== this.#box.defaultValue;
+    return this.#texts.draftOf(this.#original) !== undefined;
   }
 
-  /** Shows the text of a cluster or a lesson, unless the user has a draft of it. */
-  show(text) {
-    // Playback makes the last wait longer, which is still the same cluster.
-    this.#key = `draft of ${text.replace(/(\nwait \S+)*\s*$/, "")}`;
-    const draft = this.#drafts.get(this.#key) ?? inStorage((storage) => storage.getItem(this.#key));
-    this.#box.defaultValue = text;
-    this.#box.value = draft ?? text;
-    find("#draft").hidden = !this.isEdited;
+  /**
+   * Shows the text of a cluster or a lesson, unless the user has a draft of it.
+   * @param {Original} original
+   */
+  show(original) {
+    this.#original = original;
+    this.#draw();
   }
 
   discardDraft() {
-    this.#drafts.delete(this.#key);
-    inStorage((storage) => storage.removeItem(this.#key));
-    this.show(this.#box.defaultValue);
+    this.#edit(this.#original.text);
   }
 
-  #keep(draft) {
-    this.#drafts.set(this.#key, draft);
-    inStorage((storage) => storage.setItem(this.#key, draft));
-    find("#draft").hidden = !this.isEdited;
+  /** @param {string} text A text from the editor that the cluster now runs. */
+  markRun(text) {
+    this.#texts.markRun(this.#original, text);
+  }
+
+  /** @param {string} text */
+  #edit(text) {
+    this.#texts.edit(this.#original, text);
+    this.#draw();
+  }
+
+  #draw() {
+    const draft = this.#texts.draftOf(this.#original);
+    const text = draft ?? this.#original.text;
+    find("#draft").hidden = draft === undefined;
+    if (text === this.text) return;
+
+    // A new value would move the caret to the end.
+    const box = this.#box;
+    const { selectionStart, selectionEnd, selectionDirection, scrollTop } = box;
+    box.value = text;
+    box.setSelectionRange(selectionStart, selectionEnd, selectionDirection);
+    box.scrollTop = scrollTop;
   }
 
   /** Selects a line. The first one has the number 1. */
@@ -55,15 +77,6 @@ export class Editor {
     const end = start + (rows[number - 1] ?? "").length;
     this.#box.focus();
     this.#box.setSelectionRange(start, end);
-  }
-}
-
-/** Does something with the storage of this tab. If the browser refuses, the result is `null`. */
-function inStorage(action) {
-  try {
-    return action(sessionStorage);
-  } catch {
-    return null;
   }
 }
 

@@ -19,9 +19,10 @@ import { Introduced } from "#viewer/introduced.js";
  */
 export async function openExercise(lab, id) {
   const { learner } = lab;
+  const number = learner.roundOf(id);
   const round = await lab.engine.call("exercise", {
     exercise: id,
-    round: learner.roundOf(id),
+    round: number,
     seed: learner.seed,
   });
 
@@ -30,12 +31,14 @@ export async function openExercise(lab, id) {
   closePanel();
   document.title = "Be the server · raftlab";
   find("#exercise-rule").textContent = EXERCISES[id].rule;
-  new RoundView(lab, id, round).resume();
+  new RoundView(lab, id, number, round).resume();
 }
 
 class RoundView {
   #lab;
   #id;
+  /** The number of the round. */
+  #number;
   #round;
   /** @type {Answer[]} The learner's answers so far. */
   #answers = [];
@@ -47,11 +50,13 @@ class RoundView {
   /**
    * @param {Lab} lab
    * @param {string} id
+   * @param {number} number
    * @param {Round} round
    */
-  constructor(lab, id, round) {
+  constructor(lab, id, number, round) {
     this.#lab = lab;
     this.#id = id;
+    this.#number = number;
     this.#round = round;
   }
 
@@ -67,12 +72,10 @@ class RoundView {
     return this.#round.answers[this.#position];
   }
 
-  /** Goes on where the learner was before a reload. All answers so far were right, or the round had ended. */
+  /** Goes on where the learner has left off. All answers so far were right, or the round had ended. */
   resume() {
-    const { round, done } = this.#lab.addressBar.parts;
-    const isSameRound =
-      this.#lab.addressBar.isOwn && Number(round) === this.#lab.learner.roundOf(this.#id);
-    this.#answers = this.#round.answers.slice(0, isSameRound ? Number(done) : 0);
+    const { round, done } = this.#lab.learner.attemptAt(this.#name) ?? {};
+    this.#answers = this.#round.answers.slice(0, round === this.#number ? done : 0);
     this.ask();
   }
 
@@ -116,7 +119,7 @@ class RoundView {
   }
 
   #judge(answer) {
-    const { learner, addressBar } = this.#lab;
+    const { learner } = this.#lab;
     const { cases } = this.#round;
     this.#answers.push(answer);
     const isRight = this.#isRight(this.#position);
@@ -125,16 +128,14 @@ class RoundView {
     let nextSteps = [stepButton("Next case", () => this.ask(), "main")];
     if (!isRight) {
       // The answer is revealed now, so even a reload must not bring these cases back.
-      learner.endRound(this.#id);
+      this.#endRound();
       nextSteps = [this.#newRoundButton("Try again with new cases", "main")];
     } else if (this.#answers.length === cases.length) {
-      learner.endRound(this.#id);
+      this.#endRound();
       learner.solve(this.#name);
       nextSteps = this.#stepsAfterSolving();
     } else {
-      const place = { round: learner.roundOf(this.#id), done: this.#answers.length };
-      addressBar.replace({ exercise: this.#id, ...place });
-      addressBar.claim();
+      learner.setAttempt(this.#name, { round: this.#number, done: this.#answers.length });
     }
 
     const { reason, rows, rowsAfter = rows } = this.#shown;
@@ -144,6 +145,12 @@ class RoundView {
       !isRight && Array.isArray(answer) ? [{ title: "✗ You chose", log: answer }] : [];
     this.#drawQuestion(`is-${look}`, [verdict, reason], nextSteps);
     this.#drawPicture([...rowsAfter, ...wrongLog], this.#round.decisions[this.#position]);
+  }
+
+  #endRound() {
+    const { learner } = this.#lab;
+    learner.endRound(this.#id);
+    learner.setAttempt(this.#name, undefined);
   }
 
   #newRoundButton(label, look) {

@@ -13,13 +13,11 @@ import { Introduced } from "#viewer/introduced.js";
 import { Strip } from "#viewer/strip.js";
 import { Timeline } from "#viewer/timeline.js";
 
-/** The predictions and trials of each experiment, which outlast a visit elsewhere. */
-const notebooks = new Map();
-
 export class ExperimentView {
   #lab;
   #lesson;
   #onFindings;
+  /** The predictions, the trials and the setting of the sliders. */
   #notebook;
   #knobs;
   #prediction = html("p", { class: "tools prediction" });
@@ -40,12 +38,8 @@ export class ExperimentView {
     this.#lesson = lesson;
     this.#onFindings = onFindings;
 
-    const isRestart = "restart" in lab.addressBar.parts;
-    if (isRestart || !notebooks.has(lesson.source)) {
-      const setting = { row: 0, column: 0 };
-      notebooks.set(lesson.source, { predictions: [], answers: [], trials: [], setting });
-    }
-    this.#notebook = notebooks.get(lesson.source);
+    const empty = { predictions: [], answers: [], trials: [], setting: { row: 0, column: 0 } };
+    this.#notebook = lab.learner.attemptAt(lesson.source)?.notebook ?? empty;
 
     const { rows, columns } = lesson.experiment;
     const { row, column } = this.#notebook.setting;
@@ -57,7 +51,16 @@ export class ExperimentView {
     const results = html("div", { class: "results" }, this.#run, this.#chart);
     find("#experiment").replaceChildren(knobs, this.#prediction, results);
     this.#lab.addressBar.replace({ lesson: this.#lesson.source, slide: this.#lesson.number });
+    // The address of an experiment has no actions, so none of them can be somebody else's.
+    this.#lab.addressBar.claim();
     this.#follow();
+  }
+
+  /** Stores the notebook, as soon as the learner has entered anything. */
+  #keep() {
+    const notebook = this.#notebook;
+    if (notebook.predictions.length === 0) return;
+    this.#lab.learner.setAttempt(this.#lesson.source, { slide: this.#lesson.number, notebook });
   }
 
   /** Shows the setting of the sliders. */
@@ -76,6 +79,7 @@ export class ExperimentView {
 
     const setting = { row, column: columns.valueAsNumber };
     this.#notebook.setting = setting;
+    this.#keep();
     this.#turns.take(() => this.#measure(setting));
   }
 
@@ -131,6 +135,7 @@ export class ExperimentView {
     });
     this.#notebook.trials = trials;
     this.#notebook.answers = answers;
+    this.#keep();
     const isPredicted = Boolean(this.#notebook.predictions[row]);
     if (isPredicted && row === this.#notebook.setting.row) this.#answerPrediction(row);
     if (findings.every(Boolean)) learner.solve(source);

@@ -1,12 +1,15 @@
 // The first page: a cluster at work, the course, puzzles, counterexamples, scenarios and recorded
 // runs.
 
-/** @import { Catalogue, CourseEntry, Puzzle, Rule } from "#page/answers.js" */
+/** @import { CourseEntry, Puzzle, Rule } from "#page/answers.js" */
+/** @import { Lab } from "#page/lab.js" */
 /** @import { Learner } from "#page/learner.js" */
+/** @import { Texts } from "#page/texts.js" */
 import { address, puzzleAddress } from "#page/address.js";
 import { newCluster } from "#page/scenario.js";
-import { find } from "#page/widgets.js";
+import { button, find } from "#page/widgets.js";
 import { html } from "#viewer/dom.js";
+import { counted } from "#viewer/words.js";
 
 /** The card of each kind of puzzle. */
 const PUZZLE_CARDS = {
@@ -41,14 +44,14 @@ wait 1s`,
 );
 
 /**
- * @param {Catalogue} catalogue
- * @param {Learner} learner
+ * @param {Lab} lab
  * @param {[string, object | null][]} runs The name and summary of each recorded run.
  */
-export function drawHome(catalogue, learner, runs) {
+export function drawHome({ catalogue, learner, texts }, runs) {
   const sizes = [3, 5, 7].map((size) => link({ scenario: newCluster(size) }, size));
   find("#sizes").replaceChildren(...sizes);
 
+  drawTexts(texts);
   drawCourse(catalogue.course, learner);
   drawPuzzles(catalogue.puzzles, learner);
   drawCounterexamples(catalogue.rules);
@@ -56,17 +59,49 @@ export function drawHome(catalogue, learner, runs) {
   drawRuns(runs);
 }
 
+/** @param {Texts} texts */
+function drawTexts(texts) {
+  const items = texts.all.map(({ text, parts, isDraft, discard }) => {
+    const title = text.replace(/^[\s#]+/, "").split("\n")[0] || "An empty text";
+    const discardButton = button("Discard", () => {
+      discard();
+      drawTexts(texts);
+    });
+    const state = isDraft && html("small", {}, "draft");
+    return html("li", {}, link({ ...parts, text: "" }, title), state, discardButton);
+  });
+  find("#texts ul").replaceChildren(...items);
+  find("#texts summary").textContent = `${counted(items.length, "text")} that you have typed`;
+  find("#texts").hidden = items.length === 0;
+}
+
+/**
+ * Returns the learner's attempt at a task or a puzzle, unless that is solved.
+ * @param {string} name
+ * @param {Learner} learner
+ */
+function unfinished(name, learner) {
+  return learner.hasSolved(name) ? undefined : learner.attemptAt(name);
+}
+
+/**
+ * Returns the address of a lesson: that of its task if the learner has begun it.
+ * @param {string} name
+ * @param {Learner} learner
+ */
+function lessonAddress(name, learner) {
+  return address({ lesson: name, slide: unfinished(name, learner)?.slide });
+}
+
 /** @param {CourseEntry[]} course */
 function drawCourse(course, learner) {
   const firstUnsolved = course.find(({ name }) => !learner.hasSolved(name)) ?? course[0];
   const start = find("#start");
-  start.href = address({ lesson: firstUnsolved.name });
-  start.textContent = course.some(({ name }) => learner.hasSolved(name))
-    ? "Continue the course"
-    : "Start the course";
+  start.href = lessonAddress(firstUnsolved.name, learner);
+  const hasBegun = course.some(({ name }) => learner.hasSolved(name) || learner.attemptAt(name));
+  start.textContent = hasBegun ? "Continue the course" : "Start the course";
 
-  const cardOf = (lesson) =>
-    lessonCard(lesson, course.indexOf(lesson) + 1, learner.hasSolved(lesson.name));
+  const cardOf = (lesson) => lessonCard(lesson, course.indexOf(lesson) + 1, learner);
   const drawGroup = (selector, lessons) => {
     const minutes = lessons.reduce((sum, lesson) => sum + lesson.minutes, 0);
     find(`${selector} h2 span`).textContent = `${lessons.length} lessons, about ${minutes} minutes`;
@@ -83,18 +118,20 @@ function drawCourse(course, learner) {
 }
 
 /** @param {CourseEntry} lesson */
-function lessonCard({ name, title, summary, minutes }, number, isSolved) {
+function lessonCard({ name, title, summary, minutes }, number, learner) {
   const badges = html(
     "small",
     {},
     `${minutes} min`,
-    isSolved && html("b", { class: "solved" }, "✓ solved"),
+    learner.hasSolved(name) && html("b", { class: "solved" }, "✓ solved"),
+    unfinished(name, learner) && html("b", {}, "Continue your task"),
   );
-  return card(address({ lesson: name }), `${number}. ${title}`, summary, badges);
+  return card(lessonAddress(name, learner), `${number}. ${title}`, summary, badges);
 }
 
 /**
- * Draws a card for each kind of puzzle, which leads to the first unsolved one.
+ * Draws a card for each kind of puzzle, which leads to an unfinished one, or else to the first
+ * unsolved one.
  * @param {Puzzle[]} puzzles
  * @param {Learner} learner
  */
@@ -103,7 +140,9 @@ function drawPuzzles(puzzles, learner) {
     const names = puzzles.map(({ name }) => name).filter((name) => name.startsWith(kind));
     const open = names.filter((name) => !learner.hasSolved(name));
     const progress = `${names.length - open.length} of ${names.length} ${kind}s solved`;
-    return card(puzzleAddress(open[0] ?? names[0]), title, text, html("small", {}, progress));
+    const begun = open.find((name) => learner.attemptAt(name));
+    const badges = html("small", {}, progress, begun && html("b", {}, `Continue your ${kind}`));
+    return card(puzzleAddress(begun ?? open[0] ?? names[0]), title, text, badges);
   });
   const about = "Draw the logs of an exam question. See who can be elected, and what can be lost.";
   find("#puzzles").replaceChildren(...cards, card("#logs", "Can these logs occur?", about));

@@ -25,11 +25,12 @@ export async function openIncident(lab, parts) {
   const { learner, engine } = lab;
   const number = Number(parts.incident) || firstUnsolved(learner);
   const seed = Number(parts.seed || learner.seed);
-  const incident = await engine.call("incident", { incident: number, seed });
+  const name = seed === learner.seed ? `incident-${number}` : `incident-${number} of seed ${seed}`;
+  const load = () => engine.call("incident", { incident: number, seed });
+  const [opened, incident] = await lab.attempts.open(name, parts, "answer", load);
 
-  const earlierAnswer = seed === learner.seed ? learner.answerTo(`incident-${number}`) : undefined;
-  const answer = parseAnswer(parts.answer ?? earlierAnswer);
-  await new IncidentView(lab, { number, seed }, incident, answer).open("replay" in parts);
+  const answer = parseAnswer(opened.answer ?? learner.answerTo(name));
+  await new IncidentView(lab, { name, number, seed }, incident, answer).open("replay" in parts);
 }
 
 function firstUnsolved(learner) {
@@ -49,6 +50,8 @@ function parseAnswer(text) {
 
 class IncidentView {
   #lab;
+  /** The name under which the learner's attempt and solution are stored. */
+  #name;
   #number;
   #seed;
   #incident;
@@ -61,11 +64,12 @@ class IncidentView {
 
   /**
    * @param {Lab} lab
-   * @param {{ number: number, seed: number }} origin
+   * @param {{ name: string, number: number, seed: number }} origin
    * @param {Incident} incident
    */
-  constructor(lab, { number, seed }, incident, answer) {
+  constructor(lab, { name, number, seed }, incident, answer) {
     this.#lab = lab;
+    this.#name = name;
     this.#number = number;
     this.#seed = seed;
     this.#incident = incident;
@@ -125,21 +129,29 @@ class IncidentView {
 
   /** Has the simulator carry out a remedy. If it is right, the incident is solved. */
   async #apply(remedy) {
-    const { engine, learner } = this.#lab;
+    const { engine, attempts } = this.#lab;
     const question = { incident: this.#number, seed: this.#seed, remedy };
     this.#aftermath = await engine.call("remedy", question);
     this.#answer.remedy = remedy;
 
-    const puzzle = this.#counted[this.#number - 1];
-    if (puzzle && this.#aftermath.effect.kind === "right") {
-      learner.solve(puzzle.name, JSON.stringify(this.#answer));
+    const counts = this.#number <= this.#counted.length;
+    if (counts && this.#aftermath.effect.kind === "right") {
+      attempts.solve(this.#name, JSON.stringify(this.#answer));
     }
+  }
+
+  /** Writes the answer so far to the address, and stores it. */
+  #keep() {
+    const { addressBar, attempts, learner } = this.#lab;
+    const { answer } = this.#parts;
+    addressBar.replace(this.#parts);
+    if (answer && answer !== learner.answerTo(this.#name)) attempts.keep(this.#name, { answer });
   }
 
   /** Adds choices to the answer, and shows the step that follows. */
   #advance(choices) {
     Object.assign(this.#answer, choices);
-    this.#lab.addressBar.replace(this.#parts);
+    this.#keep();
     this.#response.replaceChildren();
 
     const contents = {
@@ -157,7 +169,7 @@ class IncidentView {
   /** Says why a choice is wrong. The step stays. */
   #reject(reason, element = null) {
     this.#answer.mistakes++;
-    this.#lab.addressBar.replace(this.#parts);
+    this.#keep();
     element?.classList.add("wrong");
     find("#question .right")?.remove();
     this.#response.replaceChildren(html("b", { class: "wrong" }, "Not quite. "), reason);

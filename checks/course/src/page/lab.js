@@ -7,6 +7,7 @@
 /** @import { Engine } from "#page/engine.js" */
 /** @import { Options } from "#viewer/main.js" */
 /** @import { Stream } from "#viewer/stream.js" */
+import { Attempts } from "#page/attempts.js";
 import { openChosenSteps, openCounterexample, openSearch } from "#page/checker.js";
 import { canHeal } from "#page/choices.js";
 import { stageHandlers } from "#page/controls.js";
@@ -28,6 +29,7 @@ import { openRules } from "#page/rules.js";
 import { disabledRule, lastActionTime, withoutRule, withoutWaiting } from "#page/scenario.js";
 import { Screen, canUpdate } from "#page/screen.js";
 import { EXTENSION_US, Session, simulate } from "#page/session.js";
+import { Texts } from "#page/texts.js";
 import { Turns } from "#page/turns.js";
 import {
   button,
@@ -36,6 +38,7 @@ import {
   find,
   notify,
   notifyProgress,
+  openPanel,
   showError,
 } from "#page/widgets.js";
 import { html } from "#viewer/dom.js";
@@ -55,7 +58,7 @@ const OTHER_COURSE_NOTICE =
   "The rules cannot be changed in this session, because it would take another course, in which " +
   "one of its actions is impossible. Undo your last actions, or start a new cluster.";
 const UNSAVED_NOTICE =
-  "This browser cannot store your progress, so it will be lost when you close the page.";
+  "This browser cannot store your progress and your texts, so they will be lost when you close the page.";
 
 /**
  * The options of the viewer, and what lets the user choose the next steps from the present moment.
@@ -68,6 +71,7 @@ export class Lab {
     () => localStorage,
     () => notify(UNSAVED_NOTICE),
   );
+  texts = new Texts(this.learner, () => sessionStorage);
 
   #turns = new Turns({
     onBusy: (isBusy) => document.body.setAttribute("aria-busy", String(isBusy)),
@@ -93,11 +97,13 @@ export class Lab {
     this.engine = engine;
     this.addressBar = addressBar;
     this.catalogue = catalogue;
-    this.editor = new Editor(catalogue.syntax);
+    this.editor = new Editor(catalogue.syntax, this.texts);
+    this.attempts = new Attempts(this.learner, addressBar, notify);
     this.session = new Session({
       engine,
       addressBar,
       learner: this.learner,
+      attempts: this.attempts,
       now: () => this.viewer.time,
       notify: notifyProgress,
     });
@@ -146,6 +152,7 @@ export class Lab {
     this.#slideView?.endReading();
     closeMenu();
     this.viewer?.pause();
+    this.session.cancelSave();
     if (!find("#events").open) closePanel();
 
     try {
@@ -186,13 +193,13 @@ export class Lab {
     closePanel();
     document.title = "raftlab";
     find("#to-live").hidden = !this.addressBar.takeToken();
-    drawHome(this.catalogue, this.learner, runs);
+    drawHome(this, runs);
     this.screen.showDemo(demo.stream, (at) => this.addressBar.visit({ scenario: DEMO, at }));
   }
 
   /** Opens a scenario or a slide, given the parts of its address. */
-  async openSession(parts) {
-    await this.session.open(parts);
+  async openSession(requested) {
+    const parts = await this.session.open(requested);
     const { run, lesson, scene } = this.session;
 
     this.reset("lab");
@@ -209,6 +216,7 @@ export class Lab {
       return;
     }
     this.#showRun();
+    if ("text" in parts) openPanel("#text");
 
     // If the address has a time, the viewer has gone there by itself.
     const { viewer } = this;
@@ -320,13 +328,14 @@ export class Lab {
 
   /** Opens the text in the editor. If it has a mistake, that line is selected. */
   async runEditedText() {
+    const { text } = this.editor;
     try {
-      await this.session.submit(this.editor.text);
+      await this.session.submit(text);
     } catch (error) {
       if (error.line) this.editor.selectLine(error.line);
       throwForAuthor(error);
     }
-    this.editor.discardDraft();
+    this.editor.markRun(text);
     await this.#open();
   }
 
@@ -427,6 +436,7 @@ export class Lab {
 
     this.#slideView = new SlideView(this.session, {
       learner: this.learner,
+      attempts: this.attempts,
       addressBar: this.addressBar,
       puzzles: this.catalogue.puzzles.filter((puzzle) => puzzle.lesson === lesson.source),
       next: isInCourse ? afterLesson(course, index) : null,
@@ -460,7 +470,7 @@ export class Lab {
 
     this.#tools.classList.toggle("used", !isScripted);
     find("[data-do=undo]").disabled = !this.addressBar.canUndo;
-    this.editor.show(isScripted ? lesson.text : run.text);
+    this.editor.show({ text: isScripted ? lesson.text : run.text, lesson });
     const disabled = isScripted ? undefined : disabledRule(run.text);
     this.screen.showBanner(...(disabled ? this.#disabledRuleBanner(disabled) : []));
     return keepsEvents;

@@ -6,6 +6,20 @@
  * @property {number} [seed]
  * @property {Record<string, string>} solved The answer to each solved task and puzzle, by its name.
  * @property {Record<string, number>} [rounds]
+ * @property {Record<string, Attempt>} [attempts] The state of each task and puzzle that is begun.
+ * @property {Record<string, Draft>} [drafts] The text that is typed but not run, for each cluster.
+ * @property {string[]} [texts] The texts that the learner has typed and run.
+ */
+
+/**
+ * The state of a task or a puzzle, in a form that its page chooses.
+ * @typedef {Record<string, any>} Attempt
+ */
+
+/**
+ * @typedef {object} Draft
+ * @property {string} text
+ * @property {Record<string, string | number>} parts The parts of its cluster's address.
  */
 
 const STORAGE_KEY = "raftlab-progress";
@@ -72,6 +86,47 @@ export class Learner {
     this.#store();
   }
 
+  /**
+   * @param {string} name The name of a puzzle, or the source of a lesson.
+   * @returns {Attempt | undefined}
+   */
+  attemptAt(name) {
+    return this.#load().attempts?.[name];
+  }
+
+  /**
+   * @param {string} name
+   * @param {Attempt | undefined} attempt Replaces the earlier one. `undefined` discards that.
+   */
+  setAttempt(name, attempt) {
+    const progress = this.#load();
+    progress.attempts = withEntry(progress.attempts, name, attempt);
+    this.#store();
+  }
+
+  get drafts() {
+    return this.#load().drafts ?? {};
+  }
+
+  /**
+   * @param {string} cluster
+   * @param {Draft | undefined} draft Replaces the earlier one. `undefined` discards that.
+   */
+  setDraft(cluster, draft) {
+    const progress = this.#load();
+    progress.drafts = withEntry(progress.drafts, cluster, draft);
+    this.#store();
+  }
+
+  get texts() {
+    return this.#load().texts ?? [];
+  }
+
+  set texts(texts) {
+    this.#load().texts = texts;
+    this.#store();
+  }
+
   /** Returns the progress. It is read every time, because another tab may have changed it. */
   #load() {
     if (!this.#canStore) return this.#progress;
@@ -92,4 +147,17 @@ export class Learner {
       this.#canStore = false;
     }
   }
+}
+
+/**
+ * Returns a record with this value under a key, or without the key if the value is `undefined`.
+ * @template Value
+ * @param {Record<string, Value> | undefined} record
+ * @param {string} key
+ * @param {Value | undefined} value
+ */
+function withEntry(record, key, value) {
+  const changed = { ...record, [key]: value };
+  if (value === undefined) delete changed[key];
+  return changed;
 }

@@ -2,6 +2,7 @@
 
 /** @import { AddressBar } from "#page/address.js" */
 /** @import { Puzzle } from "#page/answers.js" */
+/** @import { Attempts } from "#page/attempts.js" */
 /** @import { Learner } from "#page/learner.js" */
 /** @import { Session } from "#page/session.js" */
 /** @import { Viewer } from "#viewer/main.js" */
@@ -30,11 +31,12 @@ export class SlideView {
    * @param {Session} session
    * @param {object} surroundings
    * @param {Learner} surroundings.learner
+   * @param {Attempts} surroundings.attempts
    * @param {AddressBar} surroundings.addressBar
    * @param {Puzzle[]} surroundings.puzzles The puzzles that are offered after this lesson.
    * @param {{ label: string, parts: object } | null} surroundings.next What follows in the course.
    */
-  constructor(session, { learner, addressBar, puzzles, next }) {
+  constructor(session, { learner, attempts, addressBar, puzzles, next }) {
     const { lesson } = session;
     this.#session = session;
     this.#lesson = lesson;
@@ -46,7 +48,7 @@ export class SlideView {
     this.#section.classList.toggle("before-ask", lesson.slides[lesson.number]?.kind === "ask");
 
     if (lesson.slide.kind === "task") {
-      this.#task = new TaskView(lesson, { learner, addressBar, puzzles });
+      this.#task = new TaskView(lesson, { learner, attempts, addressBar, puzzles });
       const caption = [html("b", {}, "Your turn. "), withCode(lesson.slide.text)];
       this.#draw(caption, this.#task.content, this.#task.buttons);
     } else {

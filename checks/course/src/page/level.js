@@ -20,9 +20,11 @@ const SEARCH_DELAY_MS = 300;
  * @param {Lab} lab
  * @param {Record<string, string>} parts The parts of the address.
  */
-export async function openLevel(lab, { level, steps = "", replay }) {
-  /** @type {Game} */
-  const game = await lab.engine.call("level", { level, steps });
+export async function openLevel(lab, parts) {
+  /** @type {(parts: Record<string, string>) => Promise<Game>} */
+  const play = ({ level, steps = "" }) => lab.engine.call("level", { level, steps });
+  const [opened, game] = await lab.attempts.open(`level-${parts.level}`, parts, "steps", play);
+  const { level, steps = "", replay } = opened;
 
   lab.session.close();
   lab.reset("lab");
@@ -64,7 +66,7 @@ class LevelView {
 
   drawGame() {
     const { level, execution, is_won: isWon } = this.#game;
-    if (isWon && this.#lab.addressBar.isOwn) this.#keepSolution();
+    if (isWon) this.#keepSolution();
 
     const rule = level.rule
       ? [html("b", {}, "The bug: "), level.flaw]
@@ -80,7 +82,7 @@ class LevelView {
       [html("p", {}, rule), this.#response],
       [this.#helpButton(), button("Start over", () => setSteps(this.#lab, [])), score],
     );
-    this.#respond(this.#advice());
+    this.#respond(this.#lab.attempts.warning(this.#name) || this.#advice());
     showChoices(this.#lab, execution, { given: level.given, isWon });
     this.#drawClient();
     if (isWon) this.#celebrate();
@@ -214,9 +216,10 @@ class LevelView {
 
   /** Keeps the steps as the learner's solution, unless an earlier one is shorter. */
   #keepSolution() {
-    const { learner } = this.#lab;
-    const best = learner.answerTo(this.#name)?.split("\n").length ?? Infinity;
-    if (this.#stepCount <= best) learner.solve(this.#name, this.#position.steps);
+    const { learner, attempts } = this.#lab;
+    const best = learner.answerTo(this.#name);
+    const isBestShorter = best?.split("\n").length < this.#stepCount;
+    attempts.solve(this.#name, isBestShorter ? best : this.#position.steps);
   }
 
   #celebrate() {
@@ -226,7 +229,7 @@ class LevelView {
     const replay = html("a", { class: "main", href }, "Replay with the rule on");
     this.#respond(
       html("b", { class: "right" }, `You broke it in ${this.#stepCount} steps.`),
-      ` ${praise} `,
+      ` ${this.#lab.attempts.warning(this.#name) || praise} `,
       replay,
     );
     find("#lesson").classList.add("solved");

@@ -10,10 +10,13 @@ import { classes, html, withCode } from "#viewer/dom.js";
 const FIRST_LOGS = "1,1,1 1,2,2,2 1,1,1,3";
 
 /**
- * Opens the logs of an address, or plays the history of one `claim` about them.
+ * Opens the logs of an address, or plays the history of one `claim` about them. If the address has
+ * no logs, opens those that the user has typed last.
  * @param {Lab} lab
  */
-export async function openLogs(lab, { logs, down = "", leader = "", claim }) {
+export async function openLogs(lab, parts) {
+  const typed = parts.logs ? null : lab.learner.attemptAt("logs");
+  const { logs, down = "", leader = "", claim } = typed ?? parts;
   const picture = { logs: logs || FIRST_LOGS, down, leader };
   if (claim) {
     const stream = await lab.engine.call("history", {
@@ -28,12 +31,14 @@ export async function openLogs(lab, { logs, down = "", leader = "", claim }) {
   lab.reset("logs");
   closePanel();
   document.title = "Can these logs occur? · raftlab";
+  if (typed) lab.addressBar.replace(picture);
 
   const form = find("#logs form");
   form.oninput = ({ target }) => {
     if (!form.servers.value || !form.servers.validity.valid) return;
     const edited = readForm(form);
     lab.addressBar.replace(edited);
+    lab.learner.setAttempt("logs", edited);
     drawForm(form, edited);
     form.elements[target.name].focus();
     answer(lab, edited);

@@ -75,10 +75,19 @@ export function undo(lab, count) {
   setSteps(lab, steps.slice(0, -count));
 }
 
-/** @param {Lab} lab */
+/**
+ * Opens the execution after these steps. In a level, they are the user's attempt from now on.
+ * @param {Lab} lab
+ * @param {string[]} steps
+ */
 export function setSteps(lab, steps) {
-  lab.addressBar.replace({ ...lab.addressBar.parts, steps: steps.join("\n") });
-  lab.addressBar.claim();
+  const { addressBar, attempts } = lab;
+  const { level } = addressBar.parts;
+  const chosen = { steps: steps.join("\n") };
+  addressBar.replace({ ...addressBar.parts, ...chosen });
+
+  if (level && steps.length > 0) attempts.keep(`level-${level}`, chosen);
+  else if (level) attempts.discard(`level-${level}`);
   lab.followAddress();
 }
 

@@ -7,6 +7,7 @@
 
 /** @import { AddressBar } from "#page/address.js" */
 /** @import { Lesson, Run } from "#page/answers.js" */
+/** @import { Attempts } from "#page/attempts.js" */
 /** @import { Engine } from "#page/engine.js" */
 /** @import { Learner } from "#page/learner.js" */
 import { Refusal, isAbandoned } from "#page/engine.js";
@@ -14,6 +15,7 @@ import {
   disabledRule,
   extended,
   flagAt,
+  hasActions,
   isLesson,
   lastActionTime,
   upTo,
@@ -50,6 +52,7 @@ export class Session {
   #engine;
   #addressBar;
   #learner;
+  #attempts;
   #now;
   #notify;
 
@@ -57,14 +60,16 @@ export class Session {
    * @param {object} surroundings
    * @param {Pick<Engine, "call" | "abandon">} surroundings.engine
    * @param {AddressBar} surroundings.addressBar
-   * @param {Pick<Learner, "seed">} surroundings.learner
+   * @param {Learner} surroundings.learner
+   * @param {Attempts} surroundings.attempts
    * @param {() => number} surroundings.now Returns the time on the stage, in microseconds.
    * @param {(text: string | null) => void} surroundings.notify Shows a notice, or removes it.
    */
-  constructor({ engine, addressBar, learner, now, notify }) {
+  constructor({ engine, addressBar, learner, attempts, now, notify }) {
     this.#engine = engine;
     this.#addressBar = addressBar;
     this.#learner = learner;
+    this.#attempts = attempts;
     this.#now = now;
     this.#notify = notify;
   }
@@ -99,6 +104,11 @@ export class Session {
     return !this.hasOtherRules && this.#run.reached.every(Boolean);
   }
 
+  /** True if the run is an attempt at a task, and has any action. */
+  get #hasActions() {
+    return isAttempted(this.#lesson) && hasActions(this.#run.text, this.#lesson.slide.scenario);
+  }
+
   /** The time of the user's next action: one microsecond after everything that is shown. */
   get actionTime() {
     return this.#now() + 1;
@@ -118,23 +128,46 @@ export class Session {
 
   /**
    * Opens a scenario, a slide of a lesson, or an attempt at a slide. If that fails, nothing
-   * changes.
-   * @param {{ lesson?: string, slide?: string, scenario?: string }} parts The parts of an address.
+   * changes. Returns the parts that were opened, which may be those of a stored attempt.
+   * @param {Record<string, string>} parts The parts of an address.
    */
-  async open({ lesson: source, slide, scenario }) {
-    const lesson = source ? await this.#lessonAt(source, slide) : null;
-    const text = scenario || lesson.slide.scenario;
-    const isSameLesson = !scenario && source === this.#lesson?.source;
-    const prepared = isSameLesson ? this.#preparedResult(text) : null;
+  async open(parts) {
+    const lesson = parts.lesson ? await this.#lessonAt(parts.lesson, parts.slide) : null;
+    const load = (opened) => this.#load(lesson, opened.scenario);
+    const [opened, run] = isAttempted(lesson)
+      ? await this.#attempts.open(lesson.source, parts, "scenario", load)
+      : [parts, await load(parts)];
 
-    const run = await this.#simulateWithNotice(text, lesson, prepared);
+    const wasOwnAttempt =
+      this.#hasActions && this.#run.text === this.#learner.attemptAt(lesson?.source)?.scenario;
     this.close();
     this.#lesson = lesson;
     this.#setRun(run);
 
+    // A task without actions is the learner's own, whoever has sent the link. An attempt that is
+    // undone to this point is over.
+    if (isAttempted(lesson) && !this.#hasActions) {
+      if (wasOwnAttempt) this.#attempts.discard(lesson.source);
+      this.#addressBar.claim();
+    }
+    this.#keepAttempt(opened.at);
+
     // Simulate the next slide in advance. Slide numbers count from 1, so `number` is its index.
     const nextSlide = lesson?.slides[lesson.number];
     if (nextSlide) this.#prepare(nextSlide.scenario);
+    return opened;
+  }
+
+  /**
+   * Simulates a scenario, or else the slide at which a lesson is open.
+   * @param {Lesson | null} lesson
+   * @param {string | undefined} scenario
+   */
+  #load(lesson, scenario) {
+    const text = scenario || lesson.slide.scenario;
+    const isSameLesson = !scenario && lesson.source === this.#lesson?.source;
+    const prepared = isSameLesson ? this.#preparedResult(text) : null;
+    return this.#simulateWithNotice(text, lesson, prepared);
   }
 
   /** Leaves the scenario and the lesson, for the first page or for a recording. */
@@ -221,6 +254,7 @@ export class Session {
   #adopt(run, time) {
     this.#push(this.#addressParts(run.text, time));
     this.#setRun(run);
+    this.#keepAttempt(time);
   }
 
   /**
@@ -323,6 +357,18 @@ export class Session {
     this.cancelSave();
     if (!this.#run || this.isScripted || !this.#addressBar.isShown || this.#isSearching) return;
     this.#addressBar.replace(this.#addressParts(this.#run.text, this.#now()));
+    this.#keepAttempt(this.#now());
+  }
+
+  /**
+   * Stores the attempt at a task, unless it has nothing to lose.
+   * @param {number | string | undefined} at The time on the stage.
+   */
+  #keepAttempt(at) {
+    if (!this.#hasActions) return;
+    const { source, number } = this.#lesson;
+    const isDone = this.#isSolution && this.#learner.hasSolved(source);
+    if (!isDone) this.#attempts.keep(source, { scenario: this.#run.text, slide: number, at });
   }
 
   /** Saves after a delay, because browsers allow only a few changes of the address per second. */
@@ -393,6 +439,14 @@ export async function simulate(engine, text, lesson = null) {
 /** @param {Lesson | null} lesson */
 function isTask(lesson) {
   return lesson?.slide.kind === "task";
+}
+
+/**
+ * Returns whether a lesson is open at a task that is solved by actions on its cluster.
+ * @param {Lesson | null} lesson
+ */
+function isAttempted(lesson) {
+  return isTask(lesson) && !lesson.experiment;
 }
 
 /**

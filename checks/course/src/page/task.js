@@ -2,6 +2,7 @@
 
 /** @import { AddressBar } from "#page/address.js" */
 /** @import { Lesson, Puzzle } from "#page/answers.js" */
+/** @import { Attempts } from "#page/attempts.js" */
 /** @import { Learner } from "#page/learner.js" */
 /** @import { Session } from "#page/session.js" */
 /** @import { Viewer } from "#viewer/main.js" */
@@ -36,7 +37,7 @@ export class TaskView {
   buttons;
 
   #lesson;
-  #learner;
+  #attempts;
   #addressBar;
   #puzzles;
   #wasSolvedBefore;
@@ -57,6 +58,8 @@ export class TaskView {
   #size = 0;
   /** True from a click on "Hint" until the next goal. */
   #wantsHint = false;
+  /** The reason why the attempt does not count for the learner, or "". */
+  #warning = "";
   /** Describes the response that is shown. Screen readers announce every change of it. */
   #shownResponse = "";
 
@@ -64,12 +67,13 @@ export class TaskView {
    * @param {Lesson} lesson
    * @param {object} surroundings
    * @param {Learner} surroundings.learner
+   * @param {Attempts} surroundings.attempts
    * @param {AddressBar} surroundings.addressBar
    * @param {Puzzle[]} surroundings.puzzles
    */
-  constructor(lesson, { learner, addressBar, puzzles }) {
+  constructor(lesson, { learner, attempts, addressBar, puzzles }) {
     this.#lesson = lesson;
-    this.#learner = learner;
+    this.#attempts = attempts;
     this.#addressBar = addressBar;
     // The incidents are behind the button that leaves the last lesson.
     this.#puzzles = puzzles.filter(({ name }) => !name.startsWith("incident-"));
@@ -105,8 +109,10 @@ export class TaskView {
     const hasClockStopped = hasActed && viewer.isAtEnd && !viewer.isPlaying;
     this.#status = { openGoal, hasOtherRules, advice, hasActed, hasClockStopped };
     this.#size = clusterSize(run.text);
-    if (this.isSolved && this.#addressBar.isOwn && !this.#learner.hasSolved(this.#lesson.source)) {
-      this.#learner.solve(this.#lesson.source);
+    // While another address is being opened, the address bar says nothing about this attempt.
+    if (this.#addressBar.isShown) {
+      if (this.isSolved) this.#attempts.solve(this.#lesson.source);
+      this.#warning = this.#attempts.warning(this.#lesson.source);
     }
 
     this.#hintButton.disabled = !advice?.text && !this.#goals[openGoal]?.hint;
@@ -141,8 +147,10 @@ export class TaskView {
     const { openGoal, hasOtherRules, advice, hasActed, hasClockStopped } = this.#status;
     if (hasOtherRules) return [OTHER_RULES_NOTE];
     if (this.isSolved) {
-      return [html("b", { class: "right" }, "Solved."), ...offers("Play it:", this.#puzzles)];
+      const rest = this.#warning ? [` ${this.#warning}`] : offers("Play it:", this.#puzzles);
+      return [html("b", { class: "right" }, "Solved."), ...rest];
     }
+    if (this.#warning && !this.#wantsHint) return [this.#warning];
 
     // A warning comes unasked, but only once the cluster has settled.
     const hint = advice?.text ?? this.#goals[openGoal].hint;
@@ -169,7 +177,9 @@ export class TaskView {
     const { sizes, source, slide, number } = this.#lesson;
     const isResized = sizes.includes(size) && size !== clusterSize(slide.scenario);
     const scenario = isResized ? resizedCluster(slide.scenario, size) : undefined;
+    // An experiment never changes its address, and a visit to the same one would do nothing.
     const restart = this.#lesson.experiment ? "" : undefined;
+    this.#attempts.discard(source);
     this.#addressBar.visit({ lesson: source, scenario, slide: number, restart });
   }
 }

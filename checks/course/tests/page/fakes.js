@@ -1,7 +1,9 @@
 // Stand-ins for the browser and the engine, so that a session runs in Node.js.
 
 import { AddressBar } from "#page/address.js";
+import { Attempts } from "#page/attempts.js";
 import { Refusal } from "#page/engine.js";
+import { Learner } from "#page/learner.js";
 import { Session } from "#page/session.js";
 
 const MICROSECONDS = { us: 1, ms: 1e3, s: 1e6 };
@@ -155,11 +157,16 @@ export async function openSession(parts, browser = newBrowser()) {
   const notify = (text) => {
     stage.notice = text;
   };
-  const learner = { seed: 3 };
-  const session = new Session({ engine, addressBar, learner, now: () => stage.time, notify });
+  const learner = new Learner(() => browser, notify);
+  const attempts = new Attempts(learner, addressBar, notify);
+  const now = () => stage.time;
+  const session = new Session({ engine, addressBar, learner, attempts, now, notify });
+  const follow = async () => {
+    await session.open(addressBar.parts);
+    addressBar.markShown();
+  };
 
   addressBar.visit(parts);
-  await session.open(addressBar.parts);
-  addressBar.markShown();
-  return { session, addressBar, engine, stage };
+  await follow();
+  return { session, addressBar, engine, stage, learner, attempts, follow };
 }

@@ -122,7 +122,7 @@ impl Pace {
 const IS_PAUSED: &str = "document.querySelector('[aria-label=\"Play (space)\"]')";
 
 /// Carries out actions that are written as in [`Attempts`], and skips to the end of each.
-fn attempt(page: &Page, actions: &str) {
+pub fn attempt(page: &Page, actions: &str) {
     if let Some(rows) = actions.strip_prefix("Sweep ") {
         return sweep(page, rows.parse().expect("a number"));
     }
@@ -150,7 +150,7 @@ fn attempt(page: &Page, actions: &str) {
 }
 
 /// Solves the first rows of a new experiment with the keyboard.
-fn sweep(page: &Page, rows: usize) {
+pub fn sweep(page: &Page, rows: usize) {
     let turn = |knob: usize, key| {
         page.evaluate(&format!(
             "document.querySelectorAll('.knobs input')[{knob}].focus()"
@@ -274,7 +274,7 @@ fn solve_advanced_tasks(page: &Page) {
 }
 
 /// Follows a link to the task of a lesson.
-fn open_task(page: &Page, name: &str) {
+pub fn open_task(page: &Page, name: &str) {
     let slides = Lesson::open(name).expect(name).slides;
     page.link(&json!({ "lesson": name, "slide": slides.len() }));
     page.see(&slides.last().expect("a task").text);

@@ -56,7 +56,7 @@ fn solve(page: &Page, round: &Round) {
     page.see("Exercise solved");
 }
 
-fn click_vote(page: &Page, grants: bool) {
+pub fn click_vote(page: &Page, grants: bool) {
     page.click(if grants { "Grant the vote" } else { "Refuse" });
 }
 

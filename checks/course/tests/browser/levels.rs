@@ -93,7 +93,7 @@ fn a_level_can_be_played_with_the_keyboard_on_a_narrow_screen() {
 }
 
 /// Does what the hints say until the level is won. Returns how often they have advised an undo.
-fn follow_hints(page: &Page) -> usize {
+pub fn follow_hints(page: &Page) -> usize {
     let mut undos = 0;
     while !is_won(page) {
         page.click("Hint");
@@ -134,7 +134,7 @@ fn advised_action(page: &Page) -> Option<String> {
 }
 
 /// Clicks a random message, or a random action of a server. Returns false if the game is over.
-fn take_random_step(page: &Page, random: &mut Rng) -> bool {
+pub fn take_random_step(page: &Page, random: &mut Rng) -> bool {
     if is_won(page) || page.text().contains("Nothing more can happen") {
         return false;
     }

@@ -5,6 +5,7 @@ mod course;
 mod exercise;
 mod explorer;
 mod incident;
+mod kept;
 mod levels;
 mod live;
 mod page;
@@ -387,31 +388,6 @@ fn raftlab_run_repeats_a_saved_session(lab: &Lab, page: &Page) {
 }
 
 #[test]
-fn a_draft_survives_a_reload_belongs_to_one_cluster_and_can_be_discarded() {
-    in_window(LAPTOP, &Lab::serve(), |_, page| {
-        let text = || page.evaluate("document.querySelector('#text textarea').value");
-        start_cluster(page);
-        open_text(page);
-        page.fill("Scenario", "up 1");
-        page.see("A draft:");
-
-        page.reload();
-        page.click("Text");
-        page.see("A draft:");
-        assert_eq!(text(), "up 1");
-
-        page.link(&json!({ "scenario": "up 5\nwait 1s" }));
-        page.until("document.querySelector('#text textarea').value.startsWith('up 5')");
-
-        page.evaluate("history.back()");
-        page.until("document.querySelector('#text textarea').value === 'up 1'");
-        page.click("Text");
-        page.click("Discard it");
-        assert!(text().as_str().is_some_and(|text| text.starts_with("up 3")));
-    });
-}
-
-#[test]
 fn each_export_has_what_the_screen_shows() {
     in_window(LAPTOP, &Lab::serve(), |lab, page| {
         // A draft of another cluster must play no part.
@@ -442,27 +418,20 @@ fn each_export_has_what_the_screen_shows() {
 }
 
 #[test]
-fn a_link_to_a_solved_task_does_not_change_the_progress() {
-    in_window(LAPTOP, &Lab::serve(), |lab, page| {
-        let lesson = raftlab_course::lesson::Lesson::open("write").expect("a lesson");
-        page.link(&json!({ "lesson": "write", "slide": lesson.slides.len() }));
+fn no_notice_lies_under_the_buttons_of_a_phone() {
+    in_window(PHONE, &Lab::file(), |_, page| {
+        // The caption of a task leaves no room for a notice on the first screen.
+        course::open_task(page, "bypassed");
+        course::attempt(page, "Leader > Crash");
+        page.press(HOME);
         page.click("Write");
-        page.see("Solved.");
-        let link = page.evaluate("location.href");
+        page.see("is replaced.");
 
-        // The page of the task would save its progress again.
-        page.visit("about:blank");
-        page.visit(&lab.url);
-        page.start_with_seed(1);
-        page.visit("about:blank");
-        page.visit(link.as_str().expect("an address"));
-        page.see("Your turn.");
-        page.press(END);
-        page.see("Solved.");
-        assert_eq!(
-            page.evaluate("JSON.parse(localStorage['raftlab-progress']).solved"),
-            json!({})
+        let gap = page.evaluate(
+            "document.querySelector('.rv-controls').getBoundingClientRect().top \
+             - document.querySelector('#notice').getBoundingClientRect().bottom",
         );
+        assert!(gap.as_f64() >= Some(0.0), "{gap}");
     });
 }
 

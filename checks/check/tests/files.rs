@@ -166,7 +166,14 @@ fn an_edited_file_of_the_gallery_stays() {
     assert_eq!([write(), write()], [0, 0]);
     assert_eq!(fs::read_to_string(index).unwrap(), text);
 
-    let text = fs::read_to_string(&trace).unwrap() + "# mine\n";
+    let slower = fs::read_to_string(&trace)
+        .unwrap()
+        .replace(" · 0.", " · 9.");
+    fs::write(&trace, &slower).unwrap();
+    assert_eq!(write(), 0);
+    assert_eq!(fs::read_to_string(&trace).unwrap(), slower);
+
+    let text = slower + "# mine\n";
     fs::write(&trace, &text).unwrap();
     assert_eq!(write(), 65);
     assert_eq!(fs::read_to_string(trace).unwrap(), text);

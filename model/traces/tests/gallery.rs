@@ -212,7 +212,7 @@ fn every_trace_names_the_first_violation() {
 
 #[test]
 fn the_index_matches_the_traces() {
-    assert_saved(directory().join("README.md"), &gallery::index(&[]));
+    assert_saved(directory().join("README.md"), &gallery::index());
 }
 
 #[test]

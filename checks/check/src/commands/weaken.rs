@@ -124,9 +124,11 @@ fn write_gallery(dir: &Path, traces: &[Trace]) -> Result<(), Failure> {
         let path = dir.join(format!("{name}.trace"));
         let new = trace.to_string();
 
-        let known = [gallery::trace(name)?, &new];
-        let is_known = text::read(&path).is_ok_and(|saved| known.contains(&saved.as_str()));
-        if written::exists(&path) && !is_known {
+        let saved = text::read(&path).unwrap_or_default();
+        if saved != gallery::trace(name)? && written::exists(&path) {
+            if without_statistics(&saved).eq(without_statistics(&new)) {
+                continue;
+            }
             return Err(Failure::data(format!(
                 "{} would be replaced, but it differs from the copy in this program: build the program again with \
                  that file, or choose another --gallery",
@@ -136,4 +138,9 @@ fn write_gallery(dir: &Path, traces: &[Trace]) -> Result<(), Failure> {
         files.push((path, new));
     }
     files.iter().try_for_each(|(path, text)| write(path, text))
+}
+
+/// Returns the lines of a trace that are the same in every search. The one about the search itself has its duration.
+fn without_statistics(trace: &str) -> impl Iterator<Item = &str> {
+    trace.lines().filter(|line| !line.starts_with("found "))
 }

@@ -85,7 +85,7 @@ pub fn down_server_misses_snapshot(now: &Moment<'_>) -> Option<String> {
 
     now.after.iter().find_map(|(down, state)| {
         // A server that has not joined yet knows no voters.
-        let is_member = members.contains(&down) && !state.voters.is_empty();
+        let is_member = members.contains(down) && !state.voters.is_empty();
         if state.status != Status::Down || !is_member || last_index(state) >= index {
             return None;
         }

@@ -2,8 +2,6 @@
 
 use std::fmt::Write as _;
 
-use crate::trace::Trace;
-
 const HEAD: &str = "\
 # Why each rule is needed
 
@@ -34,16 +32,12 @@ These searches had a tenth of the budget, and can miss a violation. They do not 
 |---|---|---|---|
 ";
 
-/// Returns the index as Markdown. The traces in `updated` replace the embedded ones of the same rules.
-pub fn index(updated: &[Trace]) -> String {
+/// Returns the index as Markdown.
+pub fn index() -> String {
     let mut with_damage = WITH_DAMAGE.to_string();
     let mut without_damage = WITHOUT_DAMAGE.to_string();
     for entry in super::all() {
-        let newer = updated
-            .iter()
-            .find(|trace| trace.name("rule") == entry.name);
-        let header = newer.unwrap_or(entry.header);
-
+        let header = entry.header;
         let [name, instead, effect] = ["rule", "instead", "effect"].map(|key| header.name(key));
         let (table, result) = match entry.damage {
             Some(guarantee) => (&mut with_damage, guarantee.name),

@@ -60,7 +60,7 @@ impl Trace {
         let violated = self.violated()?;
 
         let mut execution = Execution::at(&model, model.initial());
-        let mut shelf = Shelf::default();
+        let mut waiting = Shelf::default();
         let outcome = loop {
             if violated.is_some_and(|property| execution.violation(property).is_some()) {
                 break Outcome::Reproduced;
@@ -73,7 +73,7 @@ impl Trace {
             // Keep the cost of a step from growing with the number of steps before it.
             if taken >= 2 * PART && taken.is_multiple_of(PART) {
                 let next_steps = &self.steps[taken..self.steps.len().min(taken + PART)];
-                shelf.exchange(execution.last_mut().network_mut(), next_steps);
+                waiting.exchange(execution.last_mut().network_mut(), next_steps);
                 if may_forget {
                     execution.forget(PART);
                 }

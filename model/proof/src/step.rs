@@ -6,6 +6,7 @@
 
 mod log;
 mod message;
+mod reads;
 mod words;
 
 use std::cell::{Cell, OnceCell};
@@ -20,6 +21,7 @@ pub use self::log::ConfigScan;
 use self::log::{LogView, Slot};
 use self::message::Note;
 pub use self::obligation::OBLIGATIONS;
+use self::reads::StepReads;
 
 /// Each obligation as a constant, and the trait through which the obligations read a step.
 #[allow(clippy::all, clippy::pedantic, reason = "generated code")]
@@ -68,6 +70,7 @@ pub struct Transition<'a> {
     stored: Vec<Note<'a>>,
     scan: Option<&'a ConfigScan>,
     unchanged: OnceCell<u64>,
+    reads: OnceCell<StepReads>,
     /// True if an obligation has asked for something that the server does not have, such as an entry that is only in
     /// its snapshot. The obligation then counts as broken.
     is_blind: Cell<bool>,
@@ -130,6 +133,7 @@ impl<'a> Transition<'a> {
             stored: Vec::new(),
             scan: None,
             unchanged: OnceCell::new(),
+            reads: OnceCell::new(),
             is_blind: Cell::new(false),
         }
     }

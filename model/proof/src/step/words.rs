@@ -10,6 +10,7 @@ use raftlab_core::{
 use super::log::Slot;
 use super::message::{Description, Note};
 use super::obligation::{self, Kind, Words};
+use super::reads::{ById, StepReads};
 use super::{Cause, Transition};
 
 impl<'step, 'a> Words for &'step Transition<'a> {
@@ -416,12 +417,22 @@ impl<'step, 'a> Words for &'step Transition<'a> {
         logged(self.after).map(|read| read.id)
     }
 
+    fn in_round_has(self, id: ReadId) -> bool {
+        self.reads().in_round.index(id).is_some()
+    }
+
+    fn logged_has(self, id: ReadId) -> bool {
+        self.reads().logged.index(id).is_some()
+    }
+
     fn read_index(self, id: ReadId) -> u64 {
-        lowest_index(in_round(self.before).chain(logged(self.before)), id)
+        let reads = self.reads();
+        let indexes = [reads.in_round.index(id), reads.logged.index(id)];
+        indexes.into_iter().flatten().min().unwrap_or(0)
     }
 
     fn read_index_after(self, id: ReadId) -> u64 {
-        lowest_index(in_round(self.after).chain(logged(self.after)), id)
+        self.reads().after.index(id).unwrap_or(0)
     }
 
     fn answered(self) -> impl Iterator<Item = ReadId> {
@@ -429,7 +440,7 @@ impl<'step, 'a> Words for &'step Transition<'a> {
     }
 
     fn answer_index(self, id: ReadId) -> u64 {
-        lowest_index(self.answers(), id)
+        self.reads().answered.index(id).unwrap_or(0)
     }
 
     // Leases.
@@ -540,6 +551,15 @@ impl<'a> Transition<'a> {
         }
     }
 
+    fn reads(&self) -> &StepReads {
+        self.reads.get_or_init(|| StepReads {
+            in_round: ById::of(in_round(self.before)),
+            logged: ById::of(logged(self.before)),
+            after: ById::of(in_round(self.after).chain(logged(self.after))),
+            answered: ById::of(self.answers()),
+        })
+    }
+
     fn answers(&self) -> impl Iterator<Item = ReadAt> {
         self.effects().into_iter().flat_map(Effects::reads).copied()
     }
@@ -633,15 +653,6 @@ fn logged(raft: &Raft) -> impl Iterator<Item = ReadAt> {
         .into_iter()
         .flat_map(|reads| &reads.logged)
         .copied()
-}
-
-/// Returns the index of a read, or 0 if it is not among `reads`. If it is there twice, the lower index counts.
-fn lowest_index(reads: impl Iterator<Item = ReadAt>, id: ReadId) -> u64 {
-    reads
-        .filter(|read| read.id == id)
-        .map(|read| read.index.0)
-        .min()
-        .unwrap_or(0)
 }
 
 fn waits(raft: &Raft) -> bool {

@@ -112,14 +112,16 @@ impl<'a> Translator<'a> {
             }
         }
 
-        // A statement without a definition is a free function. A set is returned as an iterator over its members.
+        // A statement without a definition is a free function. A set is returned as an iterator over its members, and has
+        // a test of membership that an implementation can speed up.
         for word in used.iter().filter(|statement| statement.value().is_none()) {
             let name = identifier(&word.name);
             if word.keyword == Keyword::Set {
                 let member = self.rust_type(&word.parameters[0].ty, "Self");
                 let _ = writeln!(
                     code,
-                    "    fn {name}(self) -> impl Iterator<Item = {member}>;"
+                    "    fn {name}(self) -> impl Iterator<Item = {member}>;\n    \
+                     fn {name}_has(self, member: {member}) -> bool {{ self.{name}().any(|other| other == member) }}"
                 );
             } else {
                 let parameters = self.parameters(word, "Self");
@@ -285,7 +287,7 @@ impl<'a> Translator<'a> {
     fn call(&self, name: &str, arguments: &str) -> String {
         let function = identifier(name);
         match self.specification.get(name).keyword {
-            Keyword::Set => format!("words.{function}().any(|element| element == {arguments})"),
+            Keyword::Set => format!("words.{function}_has({arguments})"),
             Keyword::Word | Keyword::Constant => format!("words.{function}({arguments})"),
             _ => format!("{function}(words, {arguments})"),
         }

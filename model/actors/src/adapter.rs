@@ -16,9 +16,11 @@ mod faults;
 mod host;
 mod shortcuts;
 
+use std::hash::BuildHasher;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
+use foldhash::quality::FixedState;
 use raftlab_core::{Config, Driver, Durable, Index, Message, Role, ServerId, Time, Voters, Write};
 use raftlab_engine::{catch_panic, located_panic_message};
 
@@ -49,8 +51,8 @@ pub struct ServerActor {
     /// Properties that are checked when a step is taken.
     step_properties: Vec<&'static Property>,
     allowed: Allowed,
-    /// True if one of these reads the steps of the core, which must then be copied.
-    checks_core_steps: bool,
+    /// Hash that stands for those of them that read the steps of the core. `None` if there are none.
+    core_checks: Option<u64>,
     /// Kinds of message that this server has got, in any execution.
     delivered: Arc<Deliveries>,
     /// True if an event may wait for the disk, and a request that the core would refuse may be left out.
@@ -91,9 +93,7 @@ impl ServerActor {
                 .judged()
                 .filter(|property| property.is_of_a_step())
                 .collect(),
-            checks_core_steps: setup
-                .judged()
-                .any(|property| matches!(property.check, Check::Core(_))),
+            core_checks: core_checks(setup),
             delivered: Arc::default(),
             skips_inputs: setup.tolerated().skipped_inputs,
             start: None,
@@ -178,16 +178,28 @@ impl ServerActor {
     /// further events: otherwise its next event would clear the verdict. An event that has to wait for the disk has no
     /// effect either.
     pub fn react(&self, before: &Server, event: &Event) -> (Server, StepOutput) {
+        let mut server = before.clone();
+        let (_, output) = self.react_in_place(before, &mut server, event);
+        (server, output)
+    }
+
+    /// Handles one event as [`react`](ServerActor::react) does, without moving the server, which is large. `server` must
+    /// equal `before`. Returns whether it has changed, and its output.
+    pub fn react_in_place(
+        &self,
+        before: &Server,
+        server: &mut Server,
+        event: &Event,
+    ) -> (bool, StepOutput) {
         if before.violation.is_some() || !self.is_ready(before, event) {
-            return (before.clone(), StepOutput::default());
+            return (false, StepOutput::default());
         }
 
         // While it handles the event, the reaction checks each step of the core against the contract with its host.
         // A breach of that contract is an interface violation.
-        let mut reaction = Reaction::new(self, before.clone());
+        let mut reaction = Reaction::new(self, server);
         let outcome = catch_panic(|| reaction.handle(event));
         let Reaction {
-            mut server,
             output,
             violation: interface_violation,
             checking,
@@ -198,11 +210,7 @@ impl ServerActor {
         // each commit, and the configuration whose majority a leader counted for it.
         server.note_committed();
         if self.bounds.max_config_changes > 0 {
-            server.ghosts.note_commit(
-                server.driver.raft(),
-                before.raft().commit(),
-                &self.initial_voters,
-            );
+            server.note_commit(before.raft().commit(), &self.initial_voters);
         }
 
         // A panic leaves the server half changed, so report it with the state before the event.
@@ -220,11 +228,15 @@ impl ServerActor {
                 obligation: None,
                 why,
             };
-            let server = Server {
-                violation: Some(violation),
-                ..before.clone()
-            };
-            return (server, StepOutput::default());
+            server.clone_from(before);
+            server.violation = Some(violation);
+            return (true, StepOutput::default());
+        }
+
+        // The properties of steps compare two states, so those that tolerate skipped inputs hold if nothing has changed.
+        let is_changed = server != before;
+        if !is_changed && self.skips_inputs && interface_violation.is_none() {
+            return (false, output);
         }
 
         // Check the step properties. A restart may lose unsynced writes, so the restarted server is compared with what
@@ -236,11 +248,11 @@ impl ServerActor {
             &self.step_properties,
             &self.allowed,
             baseline,
-            &server,
+            server,
             restarted,
         );
         server.violation = step_violation.or(interface_violation);
-        (server, output)
+        (is_changed || server.violation.is_some(), output)
     }
 
     /// Returns whether the server handles `event` now, or only after the disk has finished its batch.
@@ -275,7 +287,7 @@ impl ServerActor {
         let options = self.bounds.options(Index(0));
         let driver = Driver::start(
             Arc::clone(&self.restart_config),
-            server.disk.clone(),
+            Durable::clone(&server.disk),
             options,
             Time(0),
         );
@@ -291,4 +303,14 @@ impl ServerActor {
             Some(Weakening::Rule(_)) | None => None,
         }
     }
+}
+
+/// Returns a hash of the functions with which `setup` checks each step of the core, or `None` if there are none.
+fn core_checks(setup: &Setup) -> Option<u64> {
+    let function = |property: &Property| match property.check {
+        Check::Core(check) => Some(check),
+        _ => None,
+    };
+    let functions: Vec<_> = setup.judged().filter_map(function).collect();
+    (!functions.is_empty()).then(|| FixedState::default().hash_one(functions))
 }

@@ -33,6 +33,7 @@
 //! | `property.rs` | the list of all properties |
 //! | `spec.rs`, `spec/` | what the checker knows about each feature: invariants, allowed and required steps, witnesses, random inputs |
 //! | `property/` | liveness, the proof obligations, and inputs that a server must ignore |
+//! | `passed.rs` | the checks that have passed, so that no world repeats them |
 //! | `allowed.rs` | the deviations that a user has meant |
 //! | `condition.rs` | conditions that are chosen at run time, such as a user's question |
 //! | `witness.rs` | the list of all situations that a search must reach, or its result means nothing |
@@ -71,6 +72,7 @@ mod host_bug;
 mod listed;
 pub mod main_properties;
 mod meters;
+mod passed;
 mod property;
 mod server;
 mod snapshot;
@@ -94,6 +96,7 @@ pub use event::{Action, Event, Fault, Label, Reconfiguration, Sent, Tick};
 pub use features::{Evidence, TakenStep};
 pub use host_bug::{HostBug, replaces};
 pub use meters::{Counters, Kind, MessageKinds};
+pub use passed::Case;
 pub use property::{
     BrokenGuarantee, CLAIMS, COMPACTION, Check, CheckResult, Class, CoreStep, DERIVED_STATE,
     LEADER_STAYS, LIVENESS, Length, LongLogs, MEMBERSHIP, NO_PANIC, PROOF_OBLIGATIONS, PROPERTIES,

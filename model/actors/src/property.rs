@@ -12,9 +12,10 @@ use std::fmt;
 
 use raftlab_core::ServerId;
 use raftlab_proof::obligation;
+use smallvec::SmallVec;
 
 pub use self::guarantees::BrokenGuarantee;
-pub(crate) use self::impossible::ignores_impossible_cached;
+pub(crate) use self::impossible::ignores_impossible;
 pub use self::liveness::timer_name;
 pub use self::liveness::{
     CLAIMS, LEADER_STAYS, LIVENESS, Length, LongLogs, Phase, SERVES, SERVES_DESPITE_FAULTS,
@@ -555,15 +556,10 @@ impl Property {
                 Ok(())
             }
             Check::Pair(check) => {
-                for (first, second) in pairs(servers) {
-                    check(first, second)?;
-                }
-                Ok(())
+                let observed = observed(servers);
+                pairs(&observed).try_for_each(|(first, second)| check(first, second))
             }
-            Check::All(check) => {
-                let observed: Vec<_> = servers.iter().map(|server| server.observed()).collect();
-                check(&observed)
-            }
+            Check::All(check) => check(&observed(servers)),
             Check::Liveness(schedule) => schedule.holds(servers),
             Check::Never(_) => self.holds_after(None, servers),
             Check::Step(_) | Check::Recovery(_) | Check::Core(_) | Check::NoPanic => {
@@ -611,7 +607,7 @@ impl Property {
 
     /// Returns two servers that violate the property together, if there are any.
     pub fn violating_pair(&self, servers: &[&Server]) -> Option<[ServerId; 2]> {
-        pairs(servers)
+        pairs(&observed(servers))
             .find(|(first, second)| self.check.is_violated_by_pair(*first, *second))
             .map(|(first, second)| [first.id(), second.id()])
     }
@@ -622,6 +618,7 @@ impl Property {
     /// # Errors
     ///
     /// Returns an explanation if the property is violated.
+    #[inline]
     pub fn holds_of_step(&self, before: Observed, after: Observed, restarted: bool) -> CheckResult {
         match self.check {
             Check::Recovery(check) => check(before, after),
@@ -639,13 +636,23 @@ pub fn slug(name: &str) -> String {
 }
 
 /// Returns the pairs that [`Check::Pair`] reads.
-fn pairs<'a>(servers: &'a [&'a Server]) -> impl Iterator<Item = (Observed<'a>, Observed<'a>)> {
-    servers.iter().flat_map(|server| {
+fn pairs<'a>(servers: &[Observed<'a>]) -> impl Iterator<Item = (Observed<'a>, Observed<'a>)> {
+    servers.iter().flat_map(move |server| {
         let partners = servers
             .iter()
-            .filter(|other| other.raft().id() != server.raft().id() || servers.len() == 1);
-        partners.map(|partner| (server.observed(), partner.observed()))
+            .filter(move |other| other.id() != server.id() || servers.len() == 1);
+        partners.map(|partner| (*server, *partner))
     })
+}
+
+/// Returns the views of these servers that properties read.
+#[inline]
+fn observed<'a>(servers: &[&'a Server]) -> SmallVec<Observed<'a>, 5> {
+    let mut observed = SmallVec::new();
+    for server in servers {
+        observed.push(server.observed());
+    }
+    observed
 }
 
 /// Returns the first of the `properties` that this step violates, and is not `allowed` to.
@@ -656,8 +663,10 @@ pub(crate) fn broken_step(
     after: &Server,
     restarted: bool,
 ) -> Option<StepViolation> {
+    let before = before.observed();
+    let after = after.observed();
     for property in properties {
-        if let Err(why) = property.holds_of_step(before.observed(), after.observed(), restarted)
+        if let Err(why) = property.holds_of_step(before, after, restarted)
             && !allowed.excuses(property.name)
         {
             return Some(StepViolation {
@@ -668,6 +677,21 @@ pub(crate) fn broken_step(
         }
     }
     None
+}
+
+/// Returns whether this step meets all of the `properties` that are about the contract between core and host. `checking`
+/// is used as in [`broken_interface`].
+pub(crate) fn keeps_interface(
+    properties: &[&'static Property],
+    step: &CoreStep,
+    checking: &mut Option<&'static str>,
+) -> bool {
+    let is_kept = properties.iter().all(|property| {
+        *checking = Some(property.name);
+        !matches!(property.check, Check::Core(check) if check(step).is_err())
+    });
+    *checking = None;
+    is_kept
 }
 
 /// Returns the first of the `properties` that is about the contract between core and host, and that this step violates,

@@ -4,6 +4,7 @@
 use std::borrow::Cow;
 use std::fmt;
 use std::hash::{Hash, Hasher};
+use std::sync::Arc;
 
 use raftlab_core::{
     Batch, Driver, Durable, Effects, Entry, Index, LogId, Membership, Message, Payload, Raft,
@@ -18,13 +19,13 @@ use crate::state_machine::StateMachine;
 /// Distance between the ids of reads whose clients know the same index. It is above every index.
 const READ_ID_STRIDE: u64 = 1 << 32;
 
-/// The state of one server of the model.
+/// The state of one server of the model. Each step copies it, so copies share the parts that few steps change.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Server {
     /// Core with the effects that wait for the disk, as the process holds them in memory.
     pub driver: Driver,
     /// Contents of the disk: the replay of all synced writes, never a copy of the core's own state.
-    pub disk: Durable,
+    pub disk: Arc<Durable>,
     /// Batch that the disk is writing. Always `None` on an atomic disk.
     pub writing: Option<Batch>,
     /// Bytes of a leader's snapshot that have arrived.
@@ -38,7 +39,7 @@ pub struct Server {
     /// State machine. Absent unless clients may retry commands ([`Bounds::max_resends`](crate::Bounds::max_resends)).
     pub machine: Option<StateMachine>,
     /// History recorded only for checking properties, such as the terms in which the server led.
-    pub ghosts: Ghosts,
+    pub ghosts: Arc<Ghosts>,
     /// Request that a host bug handles in two steps: a vote that is checked but not yet granted, or a replacement of
     /// entries that the disk has not finished.
     pub postponed: Option<(ServerId, Message)>,
@@ -215,14 +216,14 @@ impl Server {
     pub fn new(driver: Driver, disk: Durable) -> Server {
         Server {
             driver,
-            disk,
+            disk: disk.into(),
             writing: None,
             received: Received::default(),
             saving: None,
             group: Group::None,
             applied: Index(0),
             machine: None,
-            ghosts: Ghosts::default(),
+            ghosts: Arc::default(),
             postponed: None,
             clock: Clock::default(),
             proposed: 0,
@@ -231,11 +232,23 @@ impl Server {
     }
 
     /// Returns the core.
+    #[inline]
     pub fn raft(&self) -> &Raft {
         self.driver.raft()
     }
 
+    /// Returns the disk, to change it.
+    pub fn disk_mut(&mut self) -> &mut Durable {
+        Arc::make_mut(&mut self.disk)
+    }
+
+    /// Returns the ghost variables, to change them.
+    pub fn ghosts_mut(&mut self) -> &mut Ghosts {
+        Arc::make_mut(&mut self.ghosts)
+    }
+
     /// Returns the view that properties read.
+    #[inline]
     pub fn observed(&self) -> Observed<'_> {
         Observed {
             raft: self.raft(),
@@ -255,8 +268,11 @@ impl Server {
     }
 
     /// Returns whether the disk has finished everything, so that a crash loses no write.
+    #[inline]
     pub fn is_synced(&self) -> bool {
-        self.unsynced().next().is_none()
+        self.driver
+            .unsynced()
+            .all(|effects| effects.writes().is_empty())
     }
 
     /// Returns the writes that the disk has not finished, in order. A crash can keep some of the first ones, but none
@@ -275,14 +291,14 @@ impl Server {
             let index = entry.id.index;
             let next = self.applied.next();
             if let Some(earlier) = known.filter(|known| *known != entry) {
-                self.ghosts.misapplied = Some(Misapplied::Replaced {
+                self.ghosts_mut().misapplied = Some(Misapplied::Replaced {
                     entry: entry.clone(),
                     earlier: earlier.clone(),
                 });
             } else if index != next {
-                self.ghosts.misapplied = Some(Misapplied::OutOfOrder { index, next });
+                self.ghosts_mut().misapplied = Some(Misapplied::OutOfOrder { index, next });
             } else if known.is_none() {
-                self.ghosts.applied.push(entry.clone());
+                self.ghosts_mut().applied.push(entry.clone());
             }
 
             self.applied = entry.id.index;
@@ -305,7 +321,7 @@ impl Server {
         self.applied = snapshot.last.index;
 
         // The snapshot must agree with all that this server has ever applied. The rest of it counts as applied now.
-        let ghosts = &mut self.ghosts;
+        let ghosts = self.ghosts_mut();
         let mut pairs = entries.iter().zip(&ghosts.applied);
         if let Some((restored, applied)) = pairs.find(|(restored, applied)| restored != applied) {
             ghosts.misapplied = Some(Misapplied::Replaced {
@@ -322,7 +338,26 @@ impl Server {
         let commit = usize::try_from(self.raft().commit().0).unwrap_or(usize::MAX);
         let known = self.ghosts.committed_in.len();
         let count = known.max(commit).max(self.ghosts.applied.len());
-        self.ghosts.committed_in.resize(count, self.raft().term());
+        if count > known {
+            let term = self.raft().term();
+            self.ghosts_mut().committed_in.resize(count, term);
+        }
+    }
+
+    /// Records the current term if the server leads it.
+    pub(crate) fn note_leadership(&mut self) {
+        let raft = self.driver.raft();
+        if raft.is_leader() && !self.ghosts.has_last_led(raft.term()) {
+            Arc::make_mut(&mut self.ghosts).note_leadership(raft);
+        }
+    }
+
+    /// Records commitIndex, which was `before` until now. See [`Ghosts::note_commit`].
+    pub(crate) fn note_commit(&mut self, before: Index, initial_voters: &Voters) {
+        let raft = self.driver.raft();
+        if raft.commit() > before.min(self.ghosts.highest_commit) {
+            Arc::make_mut(&mut self.ghosts).note_commit(raft, before, initial_voters);
+        }
     }
 
     /// Returns the id for a read whose client knows the index `known`. The id records that index, and differs from
@@ -340,9 +375,10 @@ impl Server {
     pub fn answer(&mut self, read: ReadAt) {
         let known = Index(read.id.0 % READ_ID_STRIDE);
         let shown = self.applied;
-        self.ghosts.reads_answered += 1;
+        let ghosts = self.ghosts_mut();
+        ghosts.reads_answered += 1;
         if shown < known {
-            self.ghosts.stale.get_or_insert(StaleRead { known, shown });
+            ghosts.stale.get_or_insert(StaleRead { known, shown });
         }
     }
 
@@ -386,9 +422,13 @@ impl Server {
 impl Ghosts {
     /// Records the current term if `raft` leads it.
     pub fn note_leadership(&mut self, raft: &Raft) {
-        if raft.is_leader() && self.led_terms.last() != Some(&raft.term()) {
+        if raft.is_leader() && !self.has_last_led(raft.term()) {
             self.led_terms.push(raft.term());
         }
+    }
+
+    fn has_last_led(&self, term: Term) -> bool {
+        self.led_terms.last() == Some(&term)
     }
 
     /// Records commitIndex. If `raft` has advanced it from `before` as leader, also records the configuration whose
@@ -397,8 +437,7 @@ impl Ghosts {
         let commit = raft.commit();
         self.highest_commit = self.highest_commit.max(commit);
 
-        let has_led_term = self.led_terms.last() == Some(&raft.term());
-        if commit <= before || !has_led_term {
+        if commit <= before || !self.has_last_led(raft.term()) {
             return;
         }
 

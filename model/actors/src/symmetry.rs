@@ -13,6 +13,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use raftlab_core::{Command, Config, Message, Names, ServerId};
+use smallvec::SmallVec;
 use stateright::actor::{Envelope, Id, Network, Timers};
 
 use crate::adapter::{ServerActor, actor_id, server_id};
@@ -25,7 +26,7 @@ use crate::state_machine;
 #[derive(Clone, Debug)]
 pub struct Renaming<'a> {
     /// New names of `n1`, `n2` and so on.
-    new: Box<[ServerId]>,
+    new: SmallVec<ServerId, 8>,
     /// Actors of `n1`, `n2` and so on. A renamed server takes the configuration of its new name from here.
     servers: &'a [ServerActor],
 }
@@ -154,14 +155,14 @@ impl Server {
         let postponed = self.postponed.as_ref();
         Server {
             driver: self.driver.renamed(config, names),
-            disk: self.disk.renamed(names),
+            disk: self.disk.renamed(names).into(),
             writing: self.writing.as_ref().map(|batch| batch.renamed(names)),
             received: self.received.renamed(names),
             saving: self.saving,
             group: self.group,
             applied: self.applied,
             machine: self.machine.as_ref().map(|machine| machine.renamed(names)),
-            ghosts: self.ghosts.renamed(names),
+            ghosts: self.ghosts.renamed(names).into(),
             postponed: postponed.map(|(from, message)| (names.id(*from), message.renamed(names))),
             clock: self.clock,
             proposed: self.proposed,

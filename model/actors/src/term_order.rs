@@ -102,8 +102,9 @@ impl Setup {
 impl Server {
     /// Forgets what the ghost variables say about single terms before `term`.
     pub fn forget_before(&mut self, term: Term) {
-        self.ghosts.led_terms.retain(|led| *led >= term);
-        for committed_in in &mut self.ghosts.committed_in {
+        let ghosts = self.ghosts_mut();
+        ghosts.led_terms.retain(|led| *led >= term);
+        for committed_in in &mut ghosts.committed_in {
             if *committed_in < term {
                 *committed_in = Term(0);
             }

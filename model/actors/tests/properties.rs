@@ -401,8 +401,8 @@ fn elected(server: &Server, voter: u64) -> Server {
 /// Returns the server as if its state machine had applied entries of these terms while the server was in
 /// `committed_in`.
 fn applied(mut server: Server, terms: &[u64], committed_in: u64) -> Server {
-    server.ghosts.applied = entries(terms);
-    server.ghosts.committed_in = vec![Term(committed_in); terms.len()];
+    server.ghosts_mut().applied = entries(terms);
+    server.ghosts_mut().committed_in = vec![Term(committed_in); terms.len()];
     server
 }
 
@@ -477,7 +477,7 @@ fn committed_entries_count_before_they_are_applied() {
             heartbeat(LogId::new(Term(1), Index(1))),
         );
         assert_eq!(n2.raft().commit(), Index(1));
-        n2.ghosts = raftlab_actors::Ghosts::default();
+        *n2.ghosts_mut() = raftlab_actors::Ghosts::default();
         n2
     };
 
@@ -503,7 +503,7 @@ fn the_term_of_the_commit_counts_before_the_entry_is_applied() {
         },
     };
     let (mut n2, _) = actor(2).react(&knows, &event);
-    n2.ghosts.applied.clear();
+    n2.ghosts_mut().applied.clear();
     assert_eq!((n2.raft().commit(), n2.raft().term()), (Index(1), Term(3)));
 
     accepts_and_rejects(
@@ -536,7 +536,7 @@ fn state_machines_agree_index_by_index() {
     );
 
     let mut twice = n1.clone();
-    twice.ghosts.misapplied = Some(raftlab_actors::Misapplied::OutOfOrder {
+    twice.ghosts_mut().misapplied = Some(raftlab_actors::Misapplied::OutOfOrder {
         index: Index(1),
         next: Index(2),
     });
@@ -628,6 +628,15 @@ fn a_panic_of_the_core_is_reported_with_its_message() {
         "a step that panics has no output"
     );
     assert_eq!(property(NO_PANIC).holds(&[&actor.start()]), Ok(()));
+}
+
+#[test]
+fn a_debug_assertion_of_the_core_is_checked() {
+    let mut leader = elected(&server(1, 0, &[]), 2);
+    leader.driver.raft_mut().forget_after(Index(0));
+    let leader = after(&leader, 2, Body::NewerTerm);
+    let why = property(NO_PANIC).holds(&[&leader]).unwrap_err();
+    assert!(why.contains("the end of the log"), "{why}");
 }
 
 #[test]

@@ -455,7 +455,7 @@ impl Cluster {
         let config = self.bounds.config(id, None);
         let server = &mut self.machine(id)?.server;
         server.driver = Driver::resume(Raft::recover(config, disk.clone()).0);
-        server.disk = disk;
+        server.disk = disk.into();
         writeln!(self.output, "{}", self.machines[&id].server.raft())?;
         Ok(())
     }

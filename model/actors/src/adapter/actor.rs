@@ -67,25 +67,28 @@ impl ServerActor {
     /// Sets timers and choices only when they change, and touches the state only when it changes. The checker can
     /// then recognise an event without effect.
     pub(crate) fn handle(&self, state: &mut Cow<Server>, event: &Event, out: &mut Out<Self>) {
-        let (after, output) = self.react(state, event);
+        let mut after = Server::clone(state);
+        let (is_changed, output) = self.react_in_place(state, &mut after, event);
         for (to, message) in output.sent {
             out.send(actor_id(to), message);
         }
 
-        // A message without effect needs no more work. A timer or a fault without effect must still be offered again.
-        let is_changed = after != **state;
-        if !is_changed && matches!(event, Event::Deliver { .. }) {
+        // stateright removes a timer when it fires, and the whole choice of faults when it injects one. So an event
+        // without effect must be offered again. A state that was adopted from another model may have a timer too many.
+        if !is_changed {
+            match event {
+                Event::Tick(tick) if self.armed(state).contains(tick) => {
+                    out.set_timer(*tick, model_timeout());
+                }
+                Event::Fault(_) => out.choose_random(FAULT, self.faults(state)),
+                Event::Tick(_) | Event::Deliver { .. } => {}
+            }
             return;
         }
 
-        // Update the timers. stateright has already removed the timer that fired. So that timer must be set again if it
-        // stays armed, and need not be cancelled if it does not.
+        // The timer that has fired must be set again if it stays armed, and need not be cancelled if it does not.
         let armed_before = self.armed(state);
-        let armed_after = if is_changed {
-            self.armed(&after)
-        } else {
-            armed_before.clone()
-        };
+        let armed_after = self.armed(&after);
         let has_fired = |tick: &Tick| *event == Event::Tick(*tick);
         for tick in &armed_after {
             if !armed_before.contains(tick) || has_fired(tick) {
@@ -98,15 +101,12 @@ impl ServerActor {
             }
         }
 
-        // Likewise, stateright removes the whole choice of faults when it injects a fault, so it must be offered again.
         let faults = self.faults(&after);
         if faults != self.faults(state) || matches!(event, Event::Fault(_)) {
             out.choose_random(FAULT, faults);
         }
 
-        if is_changed {
-            *state.to_mut() = after;
-        }
+        *state = Cow::Owned(after);
     }
 }
 

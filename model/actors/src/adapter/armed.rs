@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use raftlab_core::{Durable, Index, Membership, Payload, Rule, ServerId, Standing, Timer, Write};
+use smallvec::SmallVec;
 
 use super::{ServerActor, shortcuts};
 use crate::event::{Fault, Reconfiguration, Tick};
@@ -96,8 +97,13 @@ impl ServerActor {
             (Tick::Sync,         server.writing.is_some()),
             (Tick::Grant,        grants_late && server.postponed.is_some()),
         ];
-        let possible = ticks.into_iter().filter(|(_, can_happen)| *can_happen);
-        possible.map(|(tick, _)| tick).collect()
+        let mut possible = Vec::with_capacity(ticks.len());
+        for (tick, can_happen) in ticks {
+            if can_happen {
+                possible.push(tick);
+            }
+        }
+        possible
     }
 
     /// Returns the indexes of the commands in a leader's log that a client may retry. A command that is in the log
@@ -147,7 +153,7 @@ impl ServerActor {
         };
 
         let mut offered = Vec::new();
-        let mut refused = Vec::new();
+        let mut refused = SmallVec::<_, 32>::new();
         for id in bounds.ids() {
             if !bounds.returning_servers && self.was_removed(server, id) {
                 continue;
@@ -237,7 +243,7 @@ fn fault_of(bug: HostBug, server: &Server) -> Option<Fault> {
 
     match bug {
         HostBug::CorruptTailTruncated => has_entries.then_some(Fault::Corrupt),
-        HostBug::WipedServerReturns => (server.disk != Durable::default()).then_some(Fault::Wipe),
+        HostBug::WipedServerReturns => (*server.disk != Durable::default()).then_some(Fault::Wipe),
         // `postponed` holds the AppendEntries whose replacement of entries the disk has not finished.
         HostBug::TruncateAppendTorn => server.postponed.is_some().then_some(Fault::Tear),
         HostBug::WriteErrorSwallowed => (!server.is_synced()).then_some(Fault::FailWrite),

@@ -3,7 +3,7 @@
 use std::convert::Infallible;
 use std::sync::Arc;
 
-use raftlab_core::{Body, Driver, Durable, Index, Time, Write};
+use raftlab_core::{Body, Driver, Durable, Index, Time, Timer, Write};
 
 use super::host::Reaction;
 use crate::event::Fault;
@@ -27,9 +27,9 @@ impl Reaction<'_> {
             Fault::Tear => self.tear_append(),
             Fault::Corrupt => {
                 let end = self.server.disk.log.last().index.prev();
-                self.server.disk.log.replace_after(end, &[]);
+                self.server.disk_mut().log.replace_after(end, &[]);
             }
-            Fault::Wipe => self.server.disk = Durable::default(),
+            Fault::Wipe => self.server.disk = Arc::default(),
             Fault::FailWrite => self.fail_write(),
             Fault::Pause => self.server.clock.stopped = true,
             Fault::FailApply => {
@@ -49,7 +49,8 @@ impl Reaction<'_> {
         if let Some((_, message)) = &self.server.postponed
             && let Body::AppendEntries { prev, .. } = &message.body
         {
-            self.server.disk.log.replace_after(prev.index, &[]);
+            let end = prev.index;
+            self.server.disk_mut().log.replace_after(end, &[]);
         }
     }
 
@@ -58,7 +59,7 @@ impl Reaction<'_> {
     fn tear_snapshot(&mut self) {
         for write in &self.interrupted_writes() {
             if let Write::Snapshot(snapshot) = write {
-                self.server.disk.log.compact(snapshot.last);
+                self.server.disk_mut().log.compact(snapshot.last);
                 return;
             }
             self.write(write);
@@ -104,9 +105,9 @@ impl Reaction<'_> {
         // Recover the core, and check the crash and the first effects.
         let crashed = property::core_at_crash(&self.server.driver, &self.server.disk);
         let config = Arc::clone(&actor.restart_config);
-        let disk = self.server.disk.clone();
+        let disk = Durable::clone(&self.server.disk);
         let options = actor.bounds.options(applied);
-        let mut started_timers = Vec::new();
+        let mut starts_contact = false;
         self.server.driver =
             Driver::start_observed(config, disk, options, Time(0), |raft, effects| {
                 let step = CoreStep {
@@ -119,11 +120,11 @@ impl Reaction<'_> {
                     &step,
                     &mut self.checking,
                 );
-                started_timers.clone_from(&effects.restart);
+                starts_contact = effects.restart.contains(&Timer::LeaderContact);
             });
 
         // The host loses all that it had in memory. A `due` of 0 means that the leader-contact timer is not running.
-        let server = &mut self.server;
+        let server = &mut *self.server;
         server.writing = None;
         server.saving = None;
         server.postponed = None;
@@ -134,11 +135,13 @@ impl Reaction<'_> {
         // commitIndex is not on disk, so the server forgets which entries are committed. The ghost variables, the
         // history that only properties read, keep the term of a commit only for the entries that were ever applied.
         let ever_applied = server.ghosts.applied.len();
-        server.ghosts.committed_in.truncate(ever_applied);
+        server.ghosts_mut().committed_in.truncate(ever_applied);
 
         // Set up the leader-contact timer and the state machine before the first output of the new process is carried
         // out.
-        self.restart_contact(&started_timers);
+        if starts_contact {
+            self.restart_contact();
+        }
         if !actor.bounds.durable_state_machine {
             self.restart_machine(commit_before_crash);
         }

@@ -12,6 +12,7 @@ use super::{ServerActor, StepOutput};
 use crate::bounds::Disk;
 use crate::event::{Event, Tick};
 use crate::host_bug::{self, HostBug};
+use crate::passed::{Case, settings};
 use crate::property::{self, CoreStep};
 use crate::server::{Clock, Group, Server, StepViolation};
 use crate::{snapshot, state_machine};
@@ -23,7 +24,7 @@ const INPUTS_MAX: u32 = 100;
 /// A server's reaction to one event, while it is in progress. It can take several steps of the core.
 pub(super) struct Reaction<'a> {
     pub(super) actor: &'a ServerActor,
-    pub(super) server: Server,
+    pub(super) server: &'a mut Server,
     pub(super) output: StepOutput,
     /// Number of core inputs in this step so far, counted to detect an endless loop.
     inputs: u32,
@@ -35,7 +36,7 @@ pub(super) struct Reaction<'a> {
 
 /// Events as inputs of the core.
 impl<'a> Reaction<'a> {
-    pub(super) fn new(actor: &'a ServerActor, server: Server) -> Reaction<'a> {
+    pub(super) fn new(actor: &'a ServerActor, server: &'a mut Server) -> Reaction<'a> {
         Reaction {
             actor,
             server,
@@ -82,10 +83,9 @@ impl<'a> Reaction<'a> {
         let Server {
             driver,
             writing,
-            ghosts,
             received,
             ..
-        } = &mut self.server;
+        } = &mut *self.server;
 
         assert_eq!(
             driver.writing(),
@@ -97,7 +97,7 @@ impl<'a> Reaction<'a> {
         received.drop_unless_incoming(driver.raft());
 
         // Recording leadership once per event is enough: no single event both elects a leader and deposes it.
-        ghosts.note_leadership(driver.raft());
+        self.server.note_leadership();
     }
 
     fn tick(&mut self, tick: Tick) {
@@ -271,37 +271,50 @@ impl<'a> Reaction<'a> {
 
         let actor = self.actor;
         let now = self.now();
-        let origin = actor
-            .checks_core_steps
-            .then(|| (self.server.raft().clone(), input.clone()));
+
+        // A step needs no check, and so no copy of the core, if it has passed before.
+        let raft = self.server.raft();
+        let case_of = |checks| Case::of("step", &(checks, settings(raft), raft, now, &input));
+        let unchecked = actor
+            .core_checks
+            .map(case_of)
+            .filter(|case| !case.has_passed());
+        let origin = unchecked.map(|case| (case, raft.clone(), input.clone()));
 
         // The driver may join or delay the core's effects. Only the closure below sees them as the core returned them,
         // so it checks the step, and saves what is needed afterwards.
-        let mut restarted_timers = Vec::new();
+        let mut restarts_contact = false;
         let mut effects_for_bug = None;
         self.server
             .driver
             .step_observed(now, input, |raft, effects| {
-                if let Some((before, input)) = &origin
+                if let Some((case, before, input)) = &origin
                     && self.violation.is_none()
                 {
                     let step = CoreStep::new(Some((before, input)), now, raft, effects);
-                    self.violation = property::broken_interface(
-                        &actor.step_properties,
-                        &actor.allowed,
-                        &step,
-                        &mut self.checking,
-                    );
+                    let properties = &actor.step_properties;
+                    if property::keeps_interface(properties, &step, &mut self.checking) {
+                        case.note_passed();
+                    } else {
+                        self.violation = property::broken_interface(
+                            properties,
+                            &actor.allowed,
+                            &step,
+                            &mut self.checking,
+                        );
+                    }
                 }
-                restarted_timers.clone_from(&effects.restart);
-                effects_for_bug = actor.bug().map(|bug| (bug, effects.clone()));
+                restarts_contact = effects.restart.contains(&Timer::LeaderContact);
+                effects_for_bug = actor.bug().map(|bug| (bug, Box::new(effects.clone())));
             });
 
-        self.restart_contact(&restarted_timers);
+        if restarts_contact {
+            self.restart_contact();
+        }
         if actor.bounds.disk == Disk::Buffered
             && let Some((bug, effects)) = effects_for_bug
         {
-            self.release_early(bug, effects);
+            self.release_early(bug, *effects);
         }
     }
 
@@ -311,15 +324,13 @@ impl<'a> Reaction<'a> {
         Time(u64::from(if samples_early { sampled } else { now }))
     }
 
-    /// Restarts the leader-contact timer if `restart` names it and the server has a clock.
+    /// Restarts the leader-contact timer if the server has a clock.
     ///
     /// The timer runs for the minimum election timeout, and at least as long as the server's lease promise.
-    pub(super) fn restart_contact(&mut self, restart: &[Timer]) {
+    pub(super) fn restart_contact(&mut self) {
         let raft = self.server.raft();
         let lease = raft.config().lease().or(self.actor.bounds.lease());
-        if let Some(lease) = lease
-            && restart.contains(&Timer::LeaderContact)
-        {
+        if let Some(lease) = lease {
             let ticks = u32::try_from(lease.promise.max(raft.promise()).0).unwrap_or(u32::MAX);
             self.server.clock.due = self.server.clock.now.saturating_add(ticks);
         }
@@ -372,7 +383,7 @@ impl Reaction<'_> {
     }
 
     fn apply(&mut self, mut work: Vec<Apply>) {
-        let server = &mut self.server;
+        let server = &mut *self.server;
         let bug = self.actor.bug();
         if bug == Some(HostBug::AnswersBeforeApply) {
             // Move the reads to the front.
@@ -399,7 +410,7 @@ impl Reaction<'_> {
         };
         let Some(write) = written else { return };
 
-        self.server.disk.apply(&write);
+        self.server.disk_mut().apply(&write);
         self.output.written.push(write);
     }
 }

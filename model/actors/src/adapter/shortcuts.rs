@@ -9,6 +9,7 @@ use raftlab_engine::catch_panic;
 use super::host::Reaction;
 use super::{ServerActor, StepOutput};
 use crate::event::{Event, Reconfiguration, Tick};
+use crate::passed::{Case, settings};
 use crate::server::{Group, Server};
 
 impl ServerActor {
@@ -50,18 +51,20 @@ impl ServerActor {
         let sync = Event::Tick(Tick::Sync);
         let compare = || {
             // Handle the event during the write. Nothing may leave the server.
-            let mut early = Reaction::new(self, server.clone());
+            let mut early_server = server.clone();
+            let mut early = Reaction::new(self, &mut early_server);
             early.handle(event);
             if early.violation.is_some() || early.output != StepOutput::default() {
                 return false;
             }
-            if early.server == *server {
+            if early.server == server {
                 return true;
             }
 
             // Finish the write, and compare the result with that of the opposite order.
             early.handle(&sync);
-            let mut late = Reaction::new(self, server.clone());
+            let mut late_server = server.clone();
+            let mut late = Reaction::new(self, &mut late_server);
             late.handle(&sync);
             late.handle(event);
 
@@ -92,7 +95,9 @@ pub(super) fn refuses_all(server: &Server, changes: &[Reconfiguration]) -> bool 
         }
         true
     };
-    changes.is_empty() || catch_panic(ask).unwrap_or(false)
+    let raft = server.raft();
+    let case = || Case::of("refusals", &(settings(raft), raft, now(server), changes));
+    changes.is_empty() || case().holds(|| catch_panic(ask).unwrap_or(false))
 }
 
 /// Takes the output of a driver that has received `message`. Returns whether it is empty, or `NewerTerm` for a request.

@@ -106,7 +106,7 @@ impl Observer {
             }
         }
         server.note_committed();
-        server.ghosts.note_leadership(driver.raft());
+        server.note_leadership();
 
         let in_step = BrokenGuarantee::in_step(&before, server, false);
         let servers: Vec<_> = self.servers.iter().collect();

@@ -2,11 +2,8 @@
 //!
 //! A search would never produce the former, and only in large worlds the latter. So each state is given all of them.
 
-use std::cell::RefCell;
-use std::collections::HashSet;
 use std::sync::Arc;
 
-use foldhash::fast::FixedState;
 use raftlab_core::{
     Body, Chunk, Entry, Index, Input, LogId, Membership, Message, Payload, Raft, ServerId, Stored,
     Term, Time, Voters,
@@ -14,29 +11,31 @@ use raftlab_core::{
 use raftlab_engine::{catch_panic, panic_message};
 
 use super::CheckResult;
+use crate::passed::{Case, settings};
 
-/// Runs [`ignores_impossible`] unless this thread has already done so for the same state. That check takes longer than
-/// the rest of a step, and many steps lead to the same state.
-pub fn ignores_impossible_cached(raft: &Raft) -> CheckResult {
-    const STATES_MAX: usize = 1 << 13;
-    thread_local!(static PASSED: RefCell<HashSet<Raft, FixedState>> = RefCell::default());
-    PASSED.with_borrow_mut(|passed| {
-        if passed.contains(raft) {
-            return Ok(());
-        }
-        ignores_impossible(raft)?;
+thread_local! {
+    /// The parts that all impossible chunks share. Each thread has its own, so that threads share no reference count.
+    static PARTS: ChunkParts = ChunkParts {
+        one_voter: Membership::of(Voters::new([ServerId(1)])).into(),
+        no_voter: Arc::default(),
+        data: [0, 1, 2].map(|bytes| vec![0; bytes].into()),
+    };
+}
 
-        if passed.len() == STATES_MAX {
-            passed.clear();
-        }
-        passed.insert(raft.clone());
-        Ok(())
-    })
+struct ChunkParts {
+    one_voter: Arc<Membership>,
+    no_voter: Arc<Membership>,
+    /// No byte, one byte, and two bytes.
+    data: [Arc<[u8]>; 3],
 }
 
 /// Checks that the server does not change if it receives a message that no correct leader of its term can send, or a
 /// result that its host delivers too late. Either could damage its log for good.
-fn ignores_impossible(raft: &Raft) -> CheckResult {
+pub fn ignores_impossible(raft: &Raft) -> CheckResult {
+    Case::of("impossible inputs", &(settings(raft), raft)).check(|| try_all_inputs(raft))
+}
+
+fn try_all_inputs(raft: &Raft) -> CheckResult {
     let mut after = raft.clone();
     for (position, input) in inputs_to_ignore(raft).enumerate() {
         let reaction = match catch_panic(|| drop(after.step(Time(0), input))) {
@@ -73,8 +72,9 @@ fn inputs_to_ignore(raft: &Raft) -> impl Iterator<Item = Input> {
             body,
         },
     };
-    let messages = impossible(raft).into_iter().chain(late_removal(raft));
-    messages.map(receive).chain(late(raft))
+    let mut messages = PARTS.with(|parts| impossible(raft, parts));
+    messages.extend(late_removal(raft));
+    messages.into_iter().map(receive).chain(late(raft))
 }
 
 /// Returns the news of a removal from before the server's latest configuration, which may have added it again. A search
@@ -128,27 +128,27 @@ fn late(raft: &Raft) -> Vec<Input> {
 }
 
 /// Returns messages that no correct leader of this server's term can send. Each is invalid in one way.
-fn impossible(raft: &Raft) -> Vec<Body> {
+fn impossible(raft: &Raft, parts: &ChunkParts) -> Vec<Body> {
     let term = raft.term();
     let last = raft.log().last();
     let next = LogId::new(term, last.index.next());
     let of_later_term = LogId::new(Term(term.0 + 1), next.index);
 
-    let voters = Arc::new(Membership::of(Voters::new([ServerId(1)])));
     // `length` is the size of the whole snapshot, and `bytes` is the size of this chunk.
-    let chunk = |last, offset, length, bytes| {
+    let chunk = |last, offset, length, bytes: usize| {
         Body::InstallSnapshot(Chunk {
             last,
-            membership: Arc::clone(&voters),
+            membership: Arc::clone(&parts.one_voter),
             offset,
             length,
-            data: vec![0; bytes].into(),
+            data: Arc::clone(&parts.data[bytes]),
         })
     };
 
     let one_byte_snapshot = |last| chunk(last, 0, 1, 1);
 
-    let mut bodies = vec![
+    let mut bodies = Vec::with_capacity(16);
+    bodies.extend([
         // An entry after a gap, and entries with impossible terms.
         append(last, Some(LogId::new(term, next.index.next()))),
         append(last, Some(of_later_term)),
@@ -167,12 +167,12 @@ fn impossible(raft: &Raft) -> Vec<Body> {
         // A snapshot without voters.
         Body::InstallSnapshot(Chunk {
             last: next,
-            membership: Membership::default().into(),
+            membership: Arc::clone(&parts.no_voter),
             offset: 0,
             length: 1,
-            data: [0].into(),
+            data: Arc::clone(&parts.data[1]),
         }),
-    ];
+    ]);
 
     // Messages that would replace the last committed entry, if it is from an earlier term, with one of this term.
     let committed = LogId::new(term, raft.commit());

@@ -178,7 +178,7 @@ fn finish_or_panic(
     goal: Option<Goal>,
     servers: &[&Server],
 ) -> Result<CheckResult, String> {
-    let ends = catch_panic(|| run.run_phases(servers, phases))
+    let ends = catch_panic(|| run.run_phases(servers, phases, goal.is_some()))
         .map_err(|panic| format!("the core panics: {}", located_panic_message(&*panic)))?;
     Ok(ends.and_then(|ends| goal.map_or(Ok(()), |goal| goal(&ends))))
 }

@@ -91,8 +91,16 @@ pub(crate) fn committed_on_a_quorum(servers: &[Observed]) -> CheckResult {
             .any(|server| server.id() == id && server.has_durable(entry))
     };
 
-    for server in servers {
+    for (position, server) in servers.iter().enumerate() {
         for (entry, _) in server.committed() {
+            // Most servers have applied the same entries, and one look at each is enough.
+            let has_applied = |other: &Observed| {
+                other.ghosts.applied.get(other.position(entry.id.index)) == Some(entry)
+            };
+            if servers[..position].iter().any(has_applied) {
+                continue;
+            }
+
             // The entry needs a majority in each configuration under which a leader committed it. The ghost variables
             // do not record the initial configuration, so that is the one to use if they have no record of the entry.
             let mut recorded = servers

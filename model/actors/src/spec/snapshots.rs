@@ -1,5 +1,7 @@
 //! Specification of snapshots (§7). The code is in the core's `snapshot.rs` and `chunk.rs`.
 
+use std::cell::LazyCell;
+
 use raftlab_core::{
     Answer, Body, Chunk, Flow, Index, Input, LogId, Membership, Progress, Raft, ServerId, Snapshot,
     Stored,
@@ -28,10 +30,12 @@ pub(crate) fn snapshots_match(servers: &[Observed]) -> CheckResult {
         .iter()
         .max_by_key(|server| server.ghosts.applied.len());
     let Some(ahead) = ahead else { return Ok(()) };
-    let initial = Membership::of(initial_voters(servers).clone());
+    let initial = LazyCell::new(|| Membership::of(initial_voters(servers).clone()));
 
     for server in servers {
-        let snapshots = [server.raft.snapshot(), server.disk.snapshot.as_ref()];
+        let in_memory = server.raft.snapshot();
+        let on_disk = server.disk.snapshot.as_ref();
+        let snapshots = [in_memory, on_disk.filter(|_| on_disk != in_memory)];
         for snapshot in snapshots.into_iter().flatten() {
             if let Some(defect) = defect(snapshot, ahead, &initial) {
                 let index = snapshot.last.index;

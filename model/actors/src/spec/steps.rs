@@ -7,7 +7,7 @@ use raftlab_core::{Answer, Body, Input, Message, Progress, Raft, ServerId, Timer
 use super::core_step::{CoreStep, FITTING_ANSWER, Omitted, require};
 use super::generator::{DrawInput, InputGenerator, RoleWeights, receive};
 use super::{election, flow, membership, reads, replication, snapshots, transfer};
-use crate::property::{CheckResult, ignores_impossible_cached, timer_name};
+use crate::property::{CheckResult, ignores_impossible, timer_name};
 use crate::server::Server;
 
 // What a step may do.
@@ -154,7 +154,7 @@ pub(crate) fn replies_are_true(step: &CoreStep) -> CheckResult {
     if is_ignored {
         Ok(())
     } else {
-        ignores_impossible_cached(step.raft)
+        ignores_impossible(step.raft)
     }
 }
 

@@ -241,7 +241,7 @@ impl Run {
 
             model_servers.push(model::Server {
                 applied,
-                ghosts,
+                ghosts: ghosts.into(),
                 ..model::Server::new(Driver::resume(raft), disk)
             });
         }

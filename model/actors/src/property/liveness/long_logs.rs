@@ -137,7 +137,9 @@ impl LongLogs {
 
     fn finish(&self, run: &mut Run, without: Option<Rule>) -> CheckResult {
         let servers = [LEADER, HELPER, FOLLOWER].map(|id| self.server(id, without));
-        let ends = run.run_phases(&servers.each_ref(), &[self.link.phase(), UNDER_ONE_LEADER])?;
+        let phases = [self.link.phase(), UNDER_ONE_LEADER];
+        let needs_ends = true;
+        let ends = run.run_phases(&servers.each_ref(), &phases, needs_ends)?;
 
         if leader(last_phase(&ends)).map(Raft::id) != Some(LEADER) {
             return Err(format!(

@@ -10,7 +10,7 @@ use raftlab_core::{
     Apply, Batch, Body, Driver, Index, Input, Message, Output, Raft, ServerId, Span, Time, Timer,
     Timing,
 };
-use siphasher::sip128::{Hasher128, SipHasher13};
+use smallvec::SmallVec;
 
 use super::claims::must_serve;
 use super::client::{Client, Member, Next};
@@ -21,6 +21,7 @@ use super::{
     ELECTION, FIRST_PROPOSAL, HEARTBEAT, Length, PATIENCE, PROPOSAL, Phase, Request, Timeouts,
     WATCH,
 };
+use crate::passed::{Case, settings};
 use crate::property::{BrokenGuarantee, CheckResult};
 use crate::server::Server;
 use crate::snapshot::{self, Received};
@@ -32,15 +33,15 @@ const WAKEUPS_MAX: u32 = 50_000;
 
 /// Maximum number of moments from which a thread remembers the end of the phase.
 const REMEMBERED_MAX: usize = 1 << 15;
-/// Number of moments at the start of a phase at which a run looks for its end among the remembered ones.
+/// Number of moments at the start of a phase at which a run asks whether another one has been there.
 const LOOKUPS: usize = 4;
 
 /// Hash of the faults of a phase, of the times of its end and its next proposal, and of a run at some moment of it.
-type Moment = u128;
+type Moment = Case;
 
 thread_local! {
-    /// Cache from a moment of a phase to the run at the end of that phase. It pays off for schedules of several phases,
-    /// because most states of a search become equal after one round of heartbeats or one election.
+    /// Cache from a moment of a phase to the run at the end of that phase. It pays off because most
+    /// states of a search become equal after one round of heartbeats or one election.
     static REMEMBERED: RefCell<HashMap<Moment, Rc<Run>>> = RefCell::default();
 }
 
@@ -164,11 +165,12 @@ impl Run {
         self.arrived.iter().filter(counts).count() as u64
     }
 
-    /// Runs these servers through the phases. Returns the cores at the end of each phase.
+    /// Runs these servers through the phases. Returns the cores at the end of each phase, if the caller `needs_ends`.
     pub(super) fn run_phases(
         &mut self,
         servers: &[&Server],
         phases: &[Phase],
+        needs_ends: bool,
     ) -> Result<Vec<Vec<Raft>>, String> {
         let Some(first) = phases.first() else {
             return Ok(Vec::new());
@@ -187,15 +189,24 @@ impl Run {
             .collect();
 
         let mut ends = Vec::new();
-        for phase in phases {
+        for (position, phase) in phases.iter().enumerate() {
             if let Some(timeline) = &mut self.timeline {
                 let servers: Vec<_> = self.hosts.iter().map(|host| host.driver.raft()).collect();
                 timeline.begin_phase(self.now, phase, &servers);
             }
-            // A run with a timeline must record every event, so it cannot skip ahead.
-            let uses_cache = phases.len() > 1 && self.timeline.is_none();
-            self.run_phase(phase, if uses_cache { LOOKUPS } else { 0 })?;
-            ends.push(self.rafts().cloned().collect());
+
+            let is_last = position + 1 == phases.len();
+            if self.timeline.is_some() {
+                // Such a run must record every event, so it cannot skip ahead.
+                self.run_until(phase, &mut |_| false)?;
+            } else if is_last && !needs_ends {
+                self.run_until_passed(phase)?;
+            } else {
+                self.run_until_remembered(phase)?;
+            }
+            if needs_ends {
+                ends.push(self.rafts().cloned().collect());
+            }
         }
         Ok(ends)
     }
@@ -204,20 +215,31 @@ impl Run {
         self.hosts.iter().map(|host| host.driver.raft())
     }
 
-    fn members(hosts: &[Host]) -> Vec<Member<'_>> {
+    fn members(hosts: &[Host]) -> SmallVec<Member<'_>, 5> {
         let members = hosts.iter().map(|host| (host.driver.raft(), host.applied));
         members.collect()
     }
 
-    /// Runs a phase, but skips the rest of it if another run has been at one of its first `lookups` moments.
-    fn run_phase(&mut self, phase: &Phase, lookups: usize) -> CheckResult {
-        let mut moments = Vec::new();
-        let end = self.run_until_remembered(phase, lookups, &mut moments)?;
+    /// Runs a phase whose end does not matter. Stops at a moment from which another run has come through it.
+    fn run_until_passed(&mut self, phase: &Phase) -> CheckResult {
+        let moments = self.run_until(phase, &mut Case::has_passed)?;
+        for moment in moments {
+            moment.note_passed();
+        }
+        Ok(())
+    }
+
+    /// Runs a phase. At a moment at which another run has been, takes over the end that it has reached.
+    fn run_until_remembered(&mut self, phase: &Phase) -> CheckResult {
+        let mut end = None;
+        let moments = self.run_until(phase, &mut |moment| {
+            end = REMEMBERED.with_borrow(|remembered| remembered.get(&moment).cloned());
+            end.is_some()
+        })?;
         if let Some(end) = &end {
             self.clone_from(end);
         }
 
-        // Remember this end for the moments that were not known yet.
         if !moments.is_empty() {
             let end = end.unwrap_or_else(|| Rc::new(self.clone()));
             REMEMBERED.with_borrow_mut(|remembered| {
@@ -230,18 +252,15 @@ impl Run {
         Ok(())
     }
 
-    /// Runs a phase, unless the cache knows how it ends.
+    /// Runs a phase to its end, or to one of its first moments that `is_known`. Returns those that were not.
     ///
-    /// A phase is a period of virtual time with fixed faults. A [`Moment`] is a hash of all that decides the rest of
-    /// the phase. If the cache has the current hash, this function stops, and returns the cached run as it was at the
-    /// end of the phase. Otherwise it runs the whole phase and returns `None`. It adds the hashes that the cache lacked
-    /// to `moments`, so that the caller can store them.
-    fn run_until_remembered(
+    /// A phase is a period of virtual time with fixed faults. A [`Moment`] is a hash of all that decides the rest of it.
+    fn run_until(
         &mut self,
         phase: &Phase,
-        lookups: usize,
-        moments: &mut Vec<Moment>,
-    ) -> Result<Option<Rc<Run>>, String> {
+        is_known: &mut dyn FnMut(Moment) -> bool,
+    ) -> Result<Vec<Moment>, String> {
+        let mut moments = Vec::new();
         let end = self.now + self.begin_phase(phase)?;
         // In a phase without proposals, the next one is never due.
         let mut next_proposal = if phase.proposes {
@@ -260,7 +279,7 @@ impl Run {
             let client = self.client.as_mut();
             match client.map(|client| client.next(self.now, &Run::members(&self.hosts))) {
                 None | Some(Next::Wait) => {}
-                Some(Next::Leave) => return Ok(None),
+                Some(Next::Leave) => return Ok(moments),
                 Some(Next::Ask(leader, requests)) => {
                     for request in requests {
                         self.deliver(leader, request, phase);
@@ -269,11 +288,11 @@ impl Run {
                 }
             }
 
-            // Before time advances, ask the cache how the phase ends from here.
-            if moments.len() < lookups && self.now < end {
+            // Before time advances, ask whether the rest of the phase is known.
+            if moments.len() < LOOKUPS && self.now < end {
                 let moment = self.moment(phase, end, next_proposal);
-                if let Some(finished_run) = self.remembered_end(moment) {
-                    return Ok(Some(finished_run));
+                if is_known(moment) {
+                    return Ok(moments);
                 }
                 moments.push(moment);
             }
@@ -292,7 +311,7 @@ impl Run {
             }
             self.advance_to(next.min(end))?;
             if next > end {
-                return self.complaint().map_or(Ok(None), Err);
+                return self.complaint().map_or(Ok(moments), Err);
             }
 
             // Handle what is due at the new time. All delayed messages arrive at once. Timers fire in the next round.
@@ -401,21 +420,8 @@ impl Run {
     }
 
     fn moment(&self, phase: &Phase, end: u64, proposal: u64) -> Moment {
-        let mut hasher = SipHasher13::new();
-        (phase, end, proposal, self).hash(&mut hasher);
-        hasher.finish128().as_u128()
-    }
-
-    /// Returns the end of the phase, if another run has been at this moment.
-    fn remembered_end(&self, moment: Moment) -> Option<Rc<Run>> {
-        let end = REMEMBERED.with_borrow(|remembered| remembered.get(&moment).cloned())?;
-        // The hash does not cover all settings, for example a disabled rule. The remembered run may come from an
-        // earlier search with other settings, so compare them.
-        let has_same_settings = end
-            .rafts()
-            .map(Raft::config)
-            .eq(self.rafts().map(Raft::config));
-        has_same_settings.then_some(end)
+        let settings: SmallVec<_, 5> = self.rafts().map(settings).collect();
+        Case::of("moment", &(phase, end, proposal, self, settings))
     }
 
     /// Sends a command to every server. Only a leader accepts it.
@@ -533,8 +539,11 @@ impl Run {
             }
 
             // The driver only names the chunks to send. The host reads their bytes and builds the messages.
-            let chunks = chunks_to_send.iter().map(|chunk| snapshot::read(id, chunk));
-            for (to, message) in messages.into_iter().chain(chunks) {
+            for (to, message) in messages {
+                self.in_flight.push_back((id, to, message));
+            }
+            for chunk in &chunks_to_send {
+                let (to, message) = snapshot::read(id, chunk);
                 self.in_flight.push_back((id, to, message));
             }
 

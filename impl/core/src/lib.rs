@@ -93,6 +93,20 @@
 
 extern crate alloc;
 
+// A model checker must see every assertion fail, so these are on in all builds. The profile's `debug-assertions` would
+// also turn on the checks within the standard library, which make each step a quarter slower.
+macro_rules! debug_assert {
+    ($($arguments:tt)*) => { assert!($($arguments)*) };
+}
+#[allow(unused_macros, reason = "it is for those who change the core")]
+macro_rules! debug_assert_eq {
+    ($($arguments:tt)*) => { assert_eq!($($arguments)*) };
+}
+#[allow(unused_macros, reason = "it is for those who change the core")]
+macro_rules! debug_assert_ne {
+    ($($arguments:tt)*) => { assert_ne!($($arguments)*) };
+}
+
 #[cfg(feature = "weaken")]
 mod audit;
 pub mod bytes;

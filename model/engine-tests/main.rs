@@ -1,5 +1,6 @@
 //! The quick tests of the engine. The others are in `slow.rs`.
 
+mod audits;
 mod dropped;
 mod tables;
 

@@ -145,6 +145,17 @@ pub(crate) fn cause(bounds: &Bounds, action: &Action) -> Option<usize> {
     }
 }
 
+/// Returns all codes that [`cause`] can return in a world, as far as the engine supports them.
+pub(crate) fn causes(bounds: &Bounds) -> Vec<usize> {
+    let of_servers = |first: usize| first..first + bounds.servers;
+    let of_reads = (READS_KNOWING..=u8::MAX.into()).filter(|_| bounds.max_reads > 0);
+    (0..COUNTED.len())
+        .chain(of_servers(CLOCKS))
+        .chain(of_servers(PAUSES))
+        .chain(of_reads)
+        .collect()
+}
+
 /// Counts one action with the code `cause` in `spent`, if the limits allow it. Returns whether they do.
 pub(crate) fn spend(limits: &[u32], skew: u32, cause: usize, spent: &mut [u32]) -> bool {
     match cause {

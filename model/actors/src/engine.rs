@@ -1,11 +1,15 @@
 //! Connection to `raftlab-engine`: tells it what each property reads, and about budgets, dead messages, terms and symmetry.
 
+use std::hash::BuildHasher;
+use std::mem::discriminant;
+
+use foldhash::quality::FixedState;
 use raftlab_core::Message;
 use raftlab_engine::{
     Action, Moved, PROPERTIES_MAX, Permutation, Property as EngineProperty, Reads, System, Terms,
 };
 use stateright::Expectation;
-use stateright::actor::{ActorModel, Envelope, Id};
+use stateright::actor::{ActorModel, ActorModelAction, Envelope, Id};
 
 use crate::adapter::{ServerActor, server_id};
 use crate::allowed::Allowed;
@@ -77,6 +81,10 @@ impl System for RaftModel {
         budgets::cause(&self.setup.bounds, action)
     }
 
+    fn causes(&self) -> Vec<usize> {
+        budgets::causes(&self.setup.bounds)
+    }
+
     fn spend(&self, budgets: &[u32], cause: usize, spent: &mut [u32]) -> bool {
         budgets::spend(budgets, self.setup.bounds.max_skew, cause, spent)
     }
@@ -103,6 +111,15 @@ impl System for RaftModel {
 
     fn kind(&self, action: &Action<RaftModel>) -> usize {
         Kind::of(action) as usize
+    }
+
+    fn sort(&self, server: &Server, action: &Action<RaftModel>) -> u64 {
+        let body = match action {
+            ActorModelAction::Deliver { msg, .. } => Some(discriminant(&msg.body)),
+            _ => None,
+        };
+        let role = discriminant(server.raft().role());
+        FixedState::default().hash_one((role, self.kind(action), body))
     }
 
     fn is_dead(&self, _: Id, state: &Server, sender: Id, message: &Message) -> bool {

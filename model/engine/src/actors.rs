@@ -17,6 +17,8 @@ mod steps;
 #[cfg(feature = "distributed")]
 mod witness;
 
+use std::sync::Arc;
+
 use crate::api::error::{ACTORS_MAX, Error};
 use crate::api::exploration::{Explorable, Exploration};
 use crate::api::reductions::Reductions;
@@ -24,7 +26,7 @@ use crate::api::report::{Limit, Report};
 #[cfg(feature = "distributed")]
 use crate::api::settings::Cluster;
 use crate::api::settings::Settings;
-use crate::api::symmetry::Permutation;
+use crate::api::symmetry::{Group, Permutation};
 use crate::api::system::{Action, Erased, Property, System};
 use crate::compile::machine::Machine;
 use crate::compile::property::Properties;
@@ -92,15 +94,14 @@ impl<S: System> Exploration<'_, S> {
         } else {
             vec![Permutation::identity(actors)]
         };
-        Permutation::check_group(&group, actors).map_err(Error::NotSymmetric)?;
+        let group = Group::new(group, actors).map_err(Error::NotSymmetric)?;
 
         let reads_states = properties.facts.reads_states();
         let mut reductions = settings.reductions.possible_for(system, reads_states);
         reductions.term_order &= !properties.facts.reads_transitions;
 
-        let seed = settings.seed();
         Ok(TypedModel::<Erased<S>>::new(
-            system, properties, group, reductions, seed,
+            system, properties, group, reductions, settings,
         ))
     }
 
@@ -178,12 +179,13 @@ impl<S: System> Exploration<'_, S> {
     /// `property` is the name of the violated property, or [`PANIC`](crate::PANIC). `guide` has the actions of the
     /// reduced search's path, and keeps the new search near that path.
     fn find_again(&self, property: &str, guide: Vec<Action<S>>) -> Result<Vec<Action<S>>, Error> {
-        // Of the user's settings, only the threads and the memory limit apply. In particular, this search ignores the
+        // Of the user's settings, only the threads, the memory limit and the audits apply. In particular, this search ignores the
         // timeout and the interrupt flag, because stopping it would lose a violation that has already been found.
         let settings = Settings {
             threads: self.settings.threads,
             max_states: Some(FIND_AGAIN_STATES_MAX),
             max_memory: self.settings.max_memory,
+            audits: Arc::clone(&self.settings.audits),
             ..Settings::default()
         };
 
@@ -193,13 +195,15 @@ impl<S: System> Exploration<'_, S> {
             .into_iter()
             .filter(|other| other.name == property);
         let properties = Properties::new(wanted.map(Property::erased).collect())?;
-        let no_symmetry = vec![Permutation::identity(system.model().actors.len())];
+        let actors = system.model().actors.len();
+        let no_symmetry =
+            Group::new(vec![Permutation::identity(actors)], actors).map_err(Error::NotSymmetric)?;
         let mut model = TypedModel::<Erased<S>>::new(
             system,
             properties,
             no_symmetry,
             Reductions::NONE,
-            settings.seed(),
+            &settings,
         );
         model.guide = Some(guide);
 

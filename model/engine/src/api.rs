@@ -6,10 +6,11 @@
 //!
 //! | modules | purpose |
 //! |---|---|
-//! | `exploration`, `settings` | configuration |
+//! | `exploration`, `settings`, `audit` | configuration |
 //! | `system`, `symmetry`, `reductions` | what a model declares about itself |
 //! | `report`, `growth`, `error` | results and errors |
 
+pub(crate) mod audit;
 pub(crate) mod error;
 pub(crate) mod exploration;
 pub(crate) mod growth;

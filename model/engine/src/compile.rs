@@ -2,7 +2,7 @@
 //!
 //! | modules | purpose |
 //! |---|---|
-//! | `machine`, `local`, `inbox`, `global` | the model as tables |
+//! | `machine`, `local`, `inbox`, `global`, `causes` | the model as tables |
 //! | `typed`, `property` | the values behind the numbers in the tables, and the model's code |
 //! | `typed/audit` | tests whether a model is deterministic, hashed correctly, and symmetric |
 //! | `typed/dropped` | tests that dropped messages have no effect |
@@ -11,6 +11,7 @@
 //! | `fingerprint` | fingerprints of states, also under symmetry |
 //! | `decode`, `typed/state_builder` | from numbers back to actions and states |
 
+pub(crate) mod causes;
 mod decode;
 pub(crate) mod fingerprint;
 pub(crate) mod global;

@@ -9,8 +9,8 @@
 //!
 //! # Why it is fast
 //!
-//! - **An actor's code runs once for each actor state and event**, not once for each state of the system. Its results
-//!   are kept in tables, and everything in them has a number.
+//! - **An actor's code runs once for each actor state and event**, not once for each state of the system, and only if
+//!   a state affords that event. Its results are kept in tables, and everything in them has a number.
 //! - **A state is a short array of numbers**: a *cell* for each actor, and a *global* part. A cell is an actor state
 //!   with the messages in flight to that actor. The global part is the history and what else belongs to no actor.
 //! - **A step is a few additions.** The fingerprint of a state is the sum over its parts, so the fingerprint of the
@@ -59,6 +59,7 @@ mod watchdog;
 #[cfg(target_family = "wasm")]
 pub use crate::panics::CATCHER;
 pub use actors::explore;
+pub use api::audit::AuditSample;
 pub use api::error::{ACTORS_MAX, Error, PROPERTIES_MAX};
 pub use api::exploration::{Explorable, Exploration};
 pub use api::growth::Growth;

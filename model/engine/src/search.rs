@@ -395,11 +395,11 @@ impl<'a, const W: usize, C: Send + Sync> Search<'a, W, C> {
         }
 
         let mut limit = self.current_limit();
-        if due == Due::LimitsAndProgress {
+        if due >= Due::Progress {
             self.settings.show(&self.progress());
-            if self.is_process_too_large() {
-                limit.get_or_insert(Limit::Memory);
-            }
+        }
+        if due == Due::Memory && self.is_process_too_large() {
+            limit.get_or_insert(Limit::Memory);
         }
 
         if let Some(limit) = limit {

@@ -2,6 +2,7 @@
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
+use std::sync::Arc;
 use std::time::Duration;
 
 use raftlab_actors::{Action, Property, RaftModel, Setup, label, panic_message};
@@ -21,7 +22,7 @@ const CHECKPOINT_EVERY: Duration = Duration::from_mins(5);
 
 /// Maximum number of servers for symmetry reduction. Six servers have 720 permutations, and each costs one addition per
 /// step. With seven servers, the reduction costs more than it gains.
-const SYMMETRIC_SERVERS_MAX: usize = 6;
+pub const SYMMETRIC_SERVERS_MAX: usize = 6;
 
 /// Maximum number of states that are visited to find the shortest counterexample, after a reduced search has found one.
 const SHORTENING_STATES_MAX: u64 = 5_000_000;
@@ -48,10 +49,12 @@ pub(crate) fn search(setup: Setup, method: &Method, watch: Watch) -> Result<Sear
     let result = catch_unwind(AssertUnwindSafe(|| exploration.run()))
         .map_err(|panic| failed(panic_message(&*panic)))?;
 
-    // A bug in the Raft core can break the symmetry of servers. Search again without it, to find any violation.
+    // A bug in the Raft core can break the symmetry of servers. Search again without it, to find any violation. Other
+    // worlds may have the same asymmetry, and a sample could miss it there.
     if let Err(Error::NotSymmetric(why)) = &result
         && !method.without_symmetry
     {
+        method.audits.include_all();
         warn!(
             why,
             "the servers are not interchangeable: searching again without symmetry reduction"
@@ -276,6 +279,7 @@ fn planned<'a>(model: &'a RaftModel, method: &'a Method) -> Exploration<'a, Raft
         .mode(method.mode)
         .reductions(reductions)
         .symmetry(symmetry)
+        .audits(Arc::clone(&method.audits))
         .model_id(model_id(model.setup()));
 
     if let Some(dir) = &method.checkpoint {

@@ -23,6 +23,7 @@ mod growth;
 mod stateright;
 
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 
@@ -33,14 +34,15 @@ use raftlab_actors::{
 use raftlab_common::{Failure, Verdict};
 use raftlab_core::DiskIo;
 use raftlab_engine::{
-    Cluster, Coverage, Explorable, Exploration, Limit, Mode, Progress, Reductions, Report,
+    AuditSample, Cluster, Coverage, Explorable, Exploration, Limit, Mode, Progress, Reductions,
+    Report,
 };
 use raftlab_traces::execution::{Execution, Violation};
 use serde::Serialize;
 use tracing::{info, info_span};
 
 pub use self::cancellation::Cancellation;
-pub use self::engine::with_servers_in_order;
+pub use self::engine::{SYMMETRIC_SERVERS_MAX, with_servers_in_order};
 
 /// Number of states after which a search stops if it would never end.
 const ENDLESS_STATES_MAX: u64 = 100_000;
@@ -71,6 +73,8 @@ pub struct Method {
     pub without_symmetry: bool,
     /// Reductions that our own engine uses where they are sound. With them, depths are not those of real executions.
     pub reductions: Reductions,
+    /// Steps that our own engine tests for determinism and symmetry. All copies of a method share this sample.
+    pub audits: Arc<AuditSample>,
     /// True to report a violation as a reduced search has found it, and not to search for the shortest one.
     pub takes_any_violation: bool,
     /// Method by which our own engine compares states.

@@ -50,7 +50,7 @@ pub const REDUCTIONS: Choices<Reductions> = &[
             all_premises: true,
             ..Reductions::ALL
         },
-        "As `all`, but check the assumptions of the term-by-term search on every skipped step, not only on a sample",
+        "As `all`, but test determinism, symmetry and the order of terms on every step, not only on a sample",
     ),
 ];
 

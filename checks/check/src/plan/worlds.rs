@@ -6,7 +6,7 @@
 
 use raftlab_actors::{Bounds, NO_PANIC, Property, Setup};
 use raftlab_common::Failure;
-use raftlab_search::Engine;
+use raftlab_search::{Engine, SYMMETRIC_SERVERS_MAX};
 use raftlab_suites::catalogue::{DEFAULT, Place, mixes};
 use raftlab_traces::gallery::Counterexample;
 
@@ -14,9 +14,6 @@ use super::bounds::Refusal;
 use super::jobs::World;
 use crate::cli::Name;
 use crate::request::Request;
-
-/// Number of servers above which [`raftlab_search`] uses no symmetry.
-const SYMMETRIC_SERVERS_MAX: usize = 6;
 
 /// Returns the worlds of a request, `without` a rule. There is at least one.
 pub fn of(request: &Request, without: Option<&Counterexample>) -> Result<Vec<World>, Refusal> {

@@ -30,6 +30,8 @@ pub(super) enum Outcome<'p> {
 pub struct WorldResult<'p> {
     /// The job.
     pub job: &'p WorldJob,
+    /// True if the search began while only a sample of steps was tested for symmetry.
+    pub(super) is_sampled: bool,
     /// The result, or the bug that ended the search.
     pub result: Result<SearchResult, Failure>,
     /// Verdict of the job's control, if that was searched.

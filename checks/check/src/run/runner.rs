@@ -6,6 +6,7 @@ use std::time::Instant;
 
 use raftlab_actors::Setup;
 use raftlab_common::{Failure, Verdict, exit};
+use raftlab_engine::AuditSample;
 use raftlab_guided::Guided;
 use raftlab_search::{Cancellation, Method, SearchResult, catching_panics, search};
 use raftlab_suites::allowances::need_of;
@@ -24,6 +25,8 @@ struct Runner<'a> {
     observer: &'a (dyn Fn(Event) + Sync),
     /// Signal that stops all jobs.
     cancellation: Cancellation,
+    /// Steps that the searches of all jobs test for determinism and symmetry.
+    audits: Arc<AuditSample>,
     /// Number of jobs that have started.
     started: AtomicUsize,
     /// True once a world has shown what the disabled rule protects.
@@ -46,10 +49,15 @@ pub fn run<'p>(
         plan,
         observer,
         cancellation: cancellation.child(),
+        audits: Arc::default(),
         started: AtomicUsize::new(0),
         is_rule_noticed: AtomicBool::new(false),
         with_rule: vec![OnceLock::new(); plan.jobs.len()],
     };
+    let reductions = plan.request.exhaustive.reduce;
+    if reductions.is_some_and(|reductions| reductions.all_premises) {
+        runner.audits.include_all();
+    }
     let start = Instant::now();
     let attempt = |(position, job)| Some(runner.attempt(job)?.map(|outcome| (position, outcome)));
     let jobs = || plan.jobs.iter().enumerate();
@@ -66,6 +74,10 @@ pub fn run<'p>(
     }
     for outcome in jobs().skip(plan.side_by_side).filter_map(attempt) {
         outcomes.push(outcome?);
+    }
+
+    for (_, outcome) in &mut outcomes {
+        runner.audit_again(outcome);
     }
 
     drop_cut_short(&mut outcomes);
@@ -129,6 +141,7 @@ impl Runner<'_> {
         let name = job.world.suite().name;
         let mut world = WorldResult {
             job,
+            is_sampled: !self.audits.is_complete(),
             result: self.search(name, &job.world.setup, &job.method),
             control: None,
             main: None,
@@ -162,6 +175,39 @@ impl Runner<'_> {
             world.main = Some(main);
         }
         Ok(world)
+    }
+
+    /// Searches a world again, if it has relied on a sample of steps for symmetry, and another world has shown that the
+    /// servers are not symmetric. This time every step is tested.
+    fn audit_again(&self, outcome: &mut Outcome) {
+        let Outcome::World(world) = outcome else {
+            return;
+        };
+        let has_relied =
+            |result: &SearchResult| result.report.symmetry > 1 && result.violation.is_none();
+        if !(world.is_sampled
+            && self.audits.is_complete()
+            && world.result.as_ref().is_ok_and(has_relied))
+        {
+            return;
+        }
+
+        let WorldJob {
+            world: searched,
+            method,
+            ..
+        } = world.job;
+        world.result =
+            catching_panics(|| self.search(searched.suite().name, &searched.setup, method));
+        world.main.take_if(|_| {
+            !world
+                .result
+                .as_ref()
+                .is_ok_and(|result| result.verdict() == Verdict::Verified)
+        });
+        if outcome.decides() {
+            self.cancellation.cancel();
+        }
     }
 
     /// Makes a guided search. It shrinks a violation, and repeats a sample that has found none without its rule.
@@ -240,10 +286,11 @@ impl Runner<'_> {
         (self.observer)(Event::Working(started, activity));
     }
 
-    /// Returns a `method` that obeys the cancellation of this run.
+    /// Returns a `method` that obeys the cancellation of this run, and shares its sample of audits.
     fn stoppable(&self, method: &Method) -> Method {
         Method {
             cancellation: self.cancellation.clone(),
+            audits: Arc::clone(&self.audits),
             ..method.clone()
         }
     }

@@ -1,115 +1,118 @@
 //! Evaluates properties on new states, and caches the results by what a property reads.
 
+use smallvec::SmallVec;
+
 use crate::compile::machine::Machine;
 use crate::panics;
 use crate::search::candidate::StepId;
 use crate::search::facts::PropertySet;
-use raftlab_common::random::mix;
 
-/// Number of slots in each of a thread's caches.
-const SLOTS: usize = 1 << 17;
+/// Initial and maximum number of slots in each of a thread's caches.
+const SLOTS_MIN: usize = 1 << 10;
+const SLOTS_MAX: usize = 1 << 19;
 
 /// Evaluator of properties for one thread, with its cached results.
 pub(crate) struct Evaluator<'m> {
     machine: Machine<'m>,
-    /// Ids of two actor states, and their findings. All ids in the caches are inverted, so that an empty slot is zero,
-    /// and costs no memory until it is used.
-    pairs: Vec<[u32; 3]>,
-    /// Keys of the cache `tuples`. Each key consists of the ids of all actors' states.
-    keys: Vec<u32>,
-    /// Findings of the properties that read all actors together.
-    tuples: Vec<u32>,
-    /// Keys and findings of the properties that read transitions. A key consists of the ids of the actors' states after
-    /// the step, and the id of the reaction.
-    transitions: Vec<u32>,
-    /// Ids of the actors' states in the state that is being evaluated.
-    locals: Vec<u32>,
+    /// Findings by the ids of two actor states.
+    pairs: Results,
+    /// Findings by the ids of all actors' states.
+    tuples: Results,
+    /// Findings by the ids of all actors' states after a step, of the moved actor's state before it, and of the reaction.
+    transitions: Results,
     /// Message of the first panic in a property or in the model's boundary, until the worker takes it.
     pub panic: Option<String>,
 }
 
+/// A cache from lists of ids to findings. Each slot holds one entry, and a new entry replaces the old one.
+struct Results {
+    /// Number of ids in a key.
+    width: usize,
+    /// The slots, each with its key and then its findings. All words of an empty slot are `u32::MAX`.
+    words: Vec<u32>,
+    /// Number of slots, which is a power of two.
+    slots: usize,
+    /// Number of entries that were ever added.
+    added: usize,
+}
+
 impl<'m> Evaluator<'m> {
     pub fn new(machine: Machine<'m>) -> Evaluator<'m> {
-        let actors = machine.actors;
         Evaluator {
             machine,
-            pairs: vec![[0; 3]; SLOTS],
-            keys: vec![0; SLOTS * actors],
-            tuples: vec![0; SLOTS],
-            transitions: vec![0; SLOTS * (actors + 2)],
-            locals: vec![0; actors],
+            pairs: Results::new(2, SLOTS_MIN),
+            tuples: Results::new(machine.actors, SLOTS_MIN),
+            transitions: Results::new(machine.actors + 2, SLOTS_MIN),
             panic: None,
         }
     }
 
     /// Evaluates the properties that read pairs of actors or all actors. Returns the violated or reached ones as bits.
+    /// The result may lack those that were `reported` already.
     ///
     /// If the state differs in only one actor from a state that was already evaluated, pass that actor as `changed`:
     /// only the pairs that contain it are then evaluated. With `None`, all pairs are evaluated.
-    pub fn of_actors(&mut self, cells: &[u32], changed: Option<usize>) -> u32 {
-        let machine = self.machine;
-        let properties = &machine.tables.properties;
-        if !properties.reads_pairs && !properties.reads_all {
-            return 0;
-        }
-
-        for (local, &cell) in self.locals.iter_mut().zip(cells) {
-            *local = machine.cells.get(cell).local;
-        }
+    pub fn of_actors(
+        &mut self,
+        cells: &[u32],
+        changed: Option<usize>,
+        reported: PropertySet,
+    ) -> u32 {
+        let Machine { tables, code } = self.machine;
+        let locals = self.locals(cells);
 
         let mut findings = 0;
-        if properties.reads_pairs {
+        if tables.properties.reads_pairs {
             for a in 0..cells.len() {
                 for b in a + 1..cells.len() {
                     if changed.is_none_or(|changed| changed == a || changed == b) {
-                        findings |= self.pair(a, b);
+                        let evaluate = || code.findings_of_pair(locals[a], locals[b]);
+                        findings |= self.pairs.get_or_add(&[locals[a], locals[b]], || {
+                            catch(&mut self.panic, "a property", evaluate)
+                        });
                     }
                 }
             }
         }
-        if properties.reads_all {
-            findings |= self.tuple();
+        if tables.properties.reads_all {
+            let evaluate = || code.findings_of_all(&locals, reported);
+            findings |= self
+                .tuples
+                .get_or_add(&locals, || catch(&mut self.panic, "a property", evaluate));
         }
         findings
     }
 
+    /// Reads the cached result for all actors in these cells, to bring it into the processor's cache.
+    #[inline]
+    pub fn touch(&mut self, cells: &[u32]) -> u32 {
+        let locals = self.locals(cells);
+        self.tuples.slot(&locals)[0]
+    }
+
     /// Evaluates the properties that read transitions, on the step `via` between two states. Returns the violated or
     /// reached ones as bits.
-    #[inline(never)]
     pub fn of_transition(&mut self, from: &[u32], via: StepId, to: &[u32]) -> u32 {
         let machine = self.machine;
         let actors = machine.actors;
         if via.actor() >= actors {
             return 0;
         }
-        let cell = from[via.actor()];
-        let reaction_id = machine.row(cell).steps[via.step()].reaction();
+        let reaction_id = machine.row_in(from, via.actor()).steps[via.step()].reaction();
         let reaction = machine.reaction(reaction_id);
         if !reaction.changes_actor && reaction.cause.is_none() {
             return 0;
         }
 
-        for (local, &cell) in self.locals.iter_mut().zip(to) {
-            *local = machine.cells.get(cell).local;
-        }
-        let key = || self.locals.iter().chain([&reaction_id]).map(|id| !id);
-        let slot = slot(key().fold(0, |hash, id| mix(hash ^ u64::from(id))));
-
-        let width = actors + 2;
-        let (known_key, findings) =
-            self.transitions[slot * width..(slot + 1) * width].split_at_mut(width - 1);
-        if !known_key.iter().copied().eq(key()) {
-            let before = machine.cells.get(cell).local;
-            let evaluate = || {
-                let code = machine.code;
-                code.findings_of_transition(&self.locals, before, reaction.event)
-            };
-            findings[0] = catch(&mut self.panic, "a property", evaluate);
-            for (word, id) in known_key.iter_mut().zip(key()) {
-                *word = id;
-            }
-        }
-        findings[0]
+        let before = machine.cells.get(from[via.actor()]).local;
+        let mut key = self.locals(&to[..actors]);
+        key.extend([before, reaction_id]);
+        let evaluate = || {
+            let code = machine.code;
+            code.findings_of_transition(&key[..actors], before, reaction.event)
+        };
+        self.transitions
+            .get_or_add(&key, || catch(&mut self.panic, "a property", evaluate))
     }
 
     /// Returns the findings of a state in all properties that read actors.
@@ -117,9 +120,9 @@ impl<'m> Evaluator<'m> {
         let machine = self.machine;
         let cells = &state[..machine.actors];
 
-        let mut findings = self.of_actors(cells, None);
-        for &cell in cells {
-            findings |= machine.locals.get(machine.cells.get(cell).local).findings;
+        let mut findings = self.of_actors(cells, None, PropertySet::EMPTY);
+        for local in self.locals(cells) {
+            findings |= machine.locals.get(local).findings;
         }
         findings
     }
@@ -146,39 +149,64 @@ impl<'m> Evaluator<'m> {
         catch(&mut self.panic, "the boundary", within) == 1
     }
 
-    /// Returns the findings of the actors with the indexes `a` and `b`, from the cache if possible.
-    fn pair(&mut self, a: usize, b: usize) -> u32 {
-        let first = self.locals[a];
-        let second = self.locals[b];
-        let slot = slot(u64::from(first) << 32 | u64::from(second));
-
-        if self.pairs[slot][..2] != [!first, !second] {
-            let evaluate = || self.machine.code.findings_of_pair(first, second);
-            let findings = catch(&mut self.panic, "a property", evaluate);
-            self.pairs[slot] = [!first, !second, findings];
+    /// Returns the ids of the actor states in these cells.
+    #[inline]
+    fn locals(&self, cells: &[u32]) -> SmallVec<u32, 8> {
+        let mut locals = SmallVec::new();
+        for &cell in cells {
+            locals.push(self.machine.cells.get(cell).local);
         }
-        self.pairs[slot][2]
+        locals
+    }
+}
+
+impl Results {
+    fn new(width: usize, slots: usize) -> Results {
+        Results {
+            width,
+            words: vec![u32::MAX; slots * (width + 1)],
+            slots,
+            added: 0,
+        }
     }
 
-    /// Returns the findings of all actors together, from the cache if possible.
-    fn tuple(&mut self) -> u32 {
-        let actors = self.locals.len();
-        let hash = self
-            .locals
-            .iter()
-            .fold(0, |hash, &local| mix(hash ^ u64::from(local)));
-        let slot = slot(hash);
+    /// Returns the findings for a `key`. Calls `evaluate` unless they are cached.
+    #[inline]
+    fn get_or_add(&mut self, key: &[u32], evaluate: impl FnOnce() -> u32) -> u32 {
+        let slot = self.slot(key);
+        // The key of a model without actors is empty, and would match an empty slot.
+        if !key.is_empty() && slot.iter().zip(key).all(|(stored, id)| stored == id) {
+            return slot[key.len()];
+        }
 
-        let key = &mut self.keys[slot * actors..(slot + 1) * actors];
-        let inverted = || self.locals.iter().map(|local| !local);
-        if !key.iter().copied().eq(inverted()) {
-            let evaluate = || self.machine.code.findings_of_all(&self.locals);
-            self.tuples[slot] = catch(&mut self.panic, "a property", evaluate);
-            for (word, local) in key.iter_mut().zip(inverted()) {
-                *word = local;
+        let findings = evaluate();
+        self.add(key, findings);
+        findings
+    }
+
+    /// Stores an entry. The cache grows with the number of entries, so that a small search needs little memory.
+    fn add(&mut self, key: &[u32], findings: u32) {
+        if 2 * self.added > self.slots && self.slots < SLOTS_MAX {
+            let smaller = std::mem::replace(self, Results::new(self.width, 8 * self.slots));
+            let entries = smaller.words.chunks(self.width + 1);
+            for entry in entries.filter(|entry| entry[0] != u32::MAX) {
+                self.add(&entry[..self.width], entry[self.width]);
             }
         }
-        self.tuples[slot]
+
+        self.added += 1;
+        let slot = self.slot(key);
+        slot[..key.len()].copy_from_slice(key);
+        slot[key.len()] = findings;
+    }
+
+    #[inline]
+    fn slot(&mut self, key: &[u32]) -> &mut [u32] {
+        let hash = key.iter().fold(0, |hash: u64, &id| {
+            (hash.rotate_left(32) ^ u64::from(id)).wrapping_mul(0x9e37_79b9_7f4a_7c15)
+        });
+        let position = (hash >> 40) as usize & (self.slots - 1);
+        &mut self.words[position * (self.width + 1)..][..=self.width]
     }
 }
 
@@ -189,8 +217,4 @@ fn catch(first_panic: &mut Option<String>, what: &str, evaluate: impl FnOnce() -
         first_panic.get_or_insert_with(|| format!("{what} panicked: {panic}"));
         0
     })
-}
-
-fn slot(key: u64) -> usize {
-    (mix(key) >> 40) as usize % SLOTS
 }

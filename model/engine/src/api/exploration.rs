@@ -4,10 +4,12 @@ use std::fmt::Debug;
 use std::hash::Hash;
 use std::path::PathBuf;
 use std::sync::atomic::AtomicBool;
+use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
 use raftlab_common::os::memory;
 
+use crate::api::audit::AuditSample;
 use crate::api::error::Error;
 use crate::api::report::{Progress, Report};
 use crate::api::settings::{Mode, Settings, Spill};
@@ -17,6 +19,23 @@ use crate::store::hash::{Domain, content_hash};
 
 /// Memory limit where the free memory is unknown, in bytes.
 const MEMORY_DEFAULT: u64 = 4 << 30;
+
+/// The share of the machine for this process. The system is asked only once, because that takes as long as a small search.
+static SHARE: LazyLock<Share> = LazyLock::new(|| {
+    let free = memory::sensible_limit();
+    Share {
+        threads: std::thread::available_parallelism().map_or(1, std::num::NonZero::get),
+        tables: usize::try_from(free.unwrap_or(MEMORY_DEFAULT)).ok(),
+        resident: free.map(|free| free + memory::current()),
+    }
+});
+
+/// Default limits: the number of threads, and the bytes of the tables and of the whole process.
+struct Share {
+    threads: usize,
+    tables: Option<usize>,
+    resident: Option<u64>,
+}
 
 /// A model that can be explored: any [`System`] of actors.
 pub trait Explorable: Sized {
@@ -45,12 +64,11 @@ pub struct Exploration<'a, S: Explorable> {
 
 impl<'a, S: Explorable> Exploration<'a, S> {
     pub(crate) fn new(system: &'a S::Model) -> Self {
-        let free = memory::sensible_limit();
         let settings = Settings {
-            threads: std::thread::available_parallelism().map_or(1, std::num::NonZero::get),
+            threads: SHARE.threads,
             symmetry: true,
-            max_memory: usize::try_from(free.unwrap_or(MEMORY_DEFAULT)).ok(),
-            max_resident: free.map(|free| free + memory::current()),
+            max_memory: SHARE.tables,
+            max_resident: SHARE.resident,
             ..Settings::default()
         };
 
@@ -153,6 +171,13 @@ impl<S: System> Exploration<'_, S> {
     #[must_use]
     pub fn symmetry(mut self, symmetry: bool) -> Self {
         self.settings.symmetry = symmetry;
+        self
+    }
+
+    /// Tests determinism and symmetry on this `sample` of steps. By default, each exploration has a sample of its own.
+    #[must_use]
+    pub fn audits(mut self, sample: Arc<AuditSample>) -> Self {
+        self.settings.audits = sample;
         self
     }
 

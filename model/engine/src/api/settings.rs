@@ -1,9 +1,11 @@
 //! The settings of an exploration.
 
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use crate::api::audit::AuditSample;
 use crate::api::reductions::Reductions;
 use crate::api::report::{Limit, Progress};
 use crate::platform::Instant;
@@ -19,6 +21,7 @@ pub(crate) struct Settings<'a> {
     pub mode: Mode,
     pub symmetry: bool,
     pub reductions: Reductions,
+    pub audits: Arc<AuditSample>,
     pub keeps_going: bool,
     pub max_states: Option<u64>,
     pub max_depth: Option<u32>,

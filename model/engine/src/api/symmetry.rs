@@ -1,6 +1,7 @@
 //! Permutations of interchangeable actors.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
+use std::ops::Deref;
 
 use stateright::actor::Id;
 
@@ -42,38 +43,6 @@ impl Permutation {
         Some(Permutation(places))
     }
 
-    /// Checks that `group` is a group of permutations of this many actors, and starts with the identity. Returns what
-    /// is wrong otherwise.
-    pub(crate) fn check_group(group: &[Permutation], actors: usize) -> Result<(), String> {
-        if group.first() != Some(&Permutation::identity(actors)) {
-            return Err(format!(
-                "the first permutation is not the identity of {actors} actors"
-            ));
-        }
-        if let Some(other) = group.iter().find(|other| other.0.len() != actors) {
-            return Err(format!("{:?} does not permute {actors} actors", other.0));
-        }
-
-        let all: BTreeSet<_> = group.iter().collect();
-        if all.len() < group.len() {
-            return Err("a permutation appears twice".into());
-        }
-
-        // It remains to check that the set is closed under composition. A finite set then contains every inverse too.
-        for first in group {
-            for second in group {
-                let both = first.then(second);
-                if !all.contains(&both) {
-                    return Err(format!(
-                        "{:?} followed by {:?} is {:?}, which is missing from the group",
-                        first.0, second.0, both.0
-                    ));
-                }
-            }
-        }
-        Ok(())
-    }
-
     /// Returns the permutation that applies this one, then `next`.
     #[must_use]
     pub fn then(&self, next: &Permutation) -> Permutation {
@@ -105,6 +74,66 @@ impl Permutation {
     #[inline]
     pub fn place(&self, place: usize) -> usize {
         self.0[place]
+    }
+}
+
+/// A group of permutations, the identity first. Each is known by its index.
+pub(crate) struct Group {
+    permutations: Vec<Permutation>,
+    /// Index of "first `a`, then `b`" at `[a][b]`.
+    pub products: Vec<Vec<usize>>,
+    pub inverses: Vec<usize>,
+}
+
+impl Group {
+    /// Creates the group of these `permutations` of this many actors. Returns what is wrong if they are no group, or do
+    /// not start with the identity.
+    pub fn new(permutations: Vec<Permutation>, actors: usize) -> Result<Group, String> {
+        if permutations.first() != Some(&Permutation::identity(actors)) {
+            return Err(format!(
+                "the first permutation is not the identity of {actors} actors"
+            ));
+        }
+        if let Some(other) = permutations.iter().find(|other| other.0.len() != actors) {
+            return Err(format!("{:?} does not permute {actors} actors", other.0));
+        }
+
+        let indexes: BTreeMap<_, _> = permutations.iter().zip(0..).collect();
+        if indexes.len() < permutations.len() {
+            return Err("a permutation appears twice".into());
+        }
+
+        // It remains to check that the set is closed under composition. A finite set then contains every inverse too.
+        let product = |first: &Permutation, second: &Permutation| {
+            let both = first.then(second);
+            indexes.get(&both).copied().ok_or_else(|| {
+                format!(
+                    "{:?} followed by {:?} is {:?}, which is missing from the group",
+                    first.0, second.0, both.0
+                )
+            })
+        };
+        let mut products = Vec::new();
+        for first in &permutations {
+            let row = permutations.iter().map(|second| product(first, second));
+            products.push(row.collect::<Result<_, _>>()?);
+        }
+
+        let inverses = permutations.iter().map(|by| indexes[&by.inverse()]);
+        Ok(Group {
+            inverses: inverses.collect(),
+            products,
+            permutations,
+        })
+    }
+}
+
+impl Deref for Group {
+    type Target = [Permutation];
+
+    #[inline]
+    fn deref(&self) -> &[Permutation] {
+        &self.permutations
     }
 }
 

@@ -102,6 +102,12 @@ pub trait System: Sync {
         None
     }
 
+    /// Returns all numbers that [`System::cause`] can return. Each is below 256. By default, they are the indexes of the
+    /// budgets.
+    fn causes(&self) -> Vec<usize> {
+        (0..self.budgets().len()).collect()
+    }
+
     /// Takes one unit for `cause` from the budgets. Returns false, and leaves `spent` alone, if that is not allowed:
     /// then the action cannot happen.
     ///
@@ -150,6 +156,12 @@ pub trait System: Sync {
             ActorModelAction::Recover(_) => 4,
             ActorModelAction::SelectRandom { .. } => 5,
         }
+    }
+
+    /// Returns a number that is equal for actions that run much the same code at an actor in this `state`. The
+    /// [sample of the audits](crate::AuditSample) has steps of every sort. By default, it is the [kind](System::kind).
+    fn sort(&self, _state: &State<Self>, action: &Action<Self>) -> u64 {
+        self.kind(action) as u64
     }
 
     /// Returns whether this message is dead: whatever happens, delivering it will never change the receiver or make

@@ -3,7 +3,7 @@
 use stateright::actor::ActorModelAction;
 
 use crate::api::system::{Action, System};
-use crate::compile::machine::{Machine, NOT_AFFORDABLE};
+use crate::compile::machine::Machine;
 use crate::compile::typed::TypedModel;
 use crate::search::candidate::StepId;
 
@@ -19,9 +19,9 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
         }
 
         let cell = state[via.actor()];
-        let row = machine.row(cell);
+        let row = machine.row_in(state, via.actor());
         let panicking_reaction = if via.is_panic() {
-            machine.panic(row.summary, global)
+            machine.summaries.get(row.summary).panic
         } else {
             None
         };
@@ -39,7 +39,7 @@ impl Machine<'_> {
         if via.actor() == self.actors {
             return self.losses(state[self.actors])[via.step()].kind;
         }
-        self.reaction(self.row(state[via.actor()]).steps[via.step()].reaction())
+        self.reaction(self.row_in(state, via.actor()).steps[via.step()].reaction())
             .kind
     }
 
@@ -54,13 +54,12 @@ impl Machine<'_> {
         let may_crash = self.may_crash(&cells);
         let mut steps = Vec::new();
 
-        // The steps of the actors, which the row of each cell lists. A step is impossible if its budget is used up, or
-        // if it would crash one actor too many.
+        // The steps of the actors, which the row of each cell lists. A step is impossible if it
+        // would crash one actor too many.
         for actor in 0..self.actors {
-            for (index, step) in self.row(state[actor]).steps.iter().enumerate() {
+            for (index, step) in self.row_in(state, actor).steps.iter().enumerate() {
                 let reaction = self.reaction(step.reaction());
-                let next_global = self.apply_effect(global, reaction.effect);
-                if next_global == NOT_AFFORDABLE || (reaction.is_crash && !may_crash) {
+                if reaction.is_crash && !may_crash {
                     continue;
                 }
 
@@ -69,9 +68,10 @@ impl Machine<'_> {
                 // to itself), so `state[to]` still equals `next[to]`.
                 let mut next = state.to_vec();
                 next[actor] = step.cell;
-                next[self.actors] = next_global;
-                for &(to, bundle) in &reaction.sends {
-                    next[to as usize] = self.add(state[to as usize], bundle);
+                next[self.actors] = self.apply_effect(global, reaction.effect);
+                for sending in &reaction.sends {
+                    let to = sending.to as usize;
+                    next[to] = self.add(state[to], sending.bundle);
                 }
                 steps.push((StepId::new(actor, index, reaction.changes_actor), next));
             }
@@ -80,12 +80,9 @@ impl Machine<'_> {
         // The steps that belong to no actor: losing a message to an actor that does not exist, and, in a search in term
         // order, beginning the next term.
         for (index, loss) in self.losses(global).into_iter().enumerate() {
-            let next_global = self.apply_effect(global, loss.effect);
-            if next_global != NOT_AFFORDABLE {
-                let mut next = state.to_vec();
-                next[self.actors] = next_global;
-                steps.push((StepId::loss(self.actors, index), next));
-            }
+            let mut next = state.to_vec();
+            next[self.actors] = self.apply_effect(global, loss.effect);
+            steps.push((StepId::loss(self.actors, index), next));
         }
         let mut next = state.to_vec();
         if self.begin_next_term(&mut next).is_some() {

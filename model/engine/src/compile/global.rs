@@ -9,6 +9,10 @@ use stateright::actor::Id;
 pub(crate) struct Global {
     /// Used amount of each budget. A budget limits how often an event, such as a crash, can happen in an execution.
     pub spent: Box<[u32]>,
+    /// Contribution to the fingerprint of a state: see `Tables::fingerprints`.
+    pub fingerprints: Box<[u64]>,
+    /// Id of the set of causes that the budgets still afford.
+    pub affordable: u32,
     /// Number of the last delivered message, if the system remembers it.
     pub last: Option<u32>,
     /// Messages to actors that do not exist. They can only be lost.

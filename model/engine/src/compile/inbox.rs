@@ -4,12 +4,16 @@
 
 use std::hash::Hash;
 
+use smallvec::SmallVec;
 use stateright::actor::{Envelope, Id, Network};
 
 use crate::store::hash::{Domain, content_hash};
 
 /// Sender and receiver of a message.
 type Flow = (Id, Id);
+
+/// List of message numbers. It needs no heap allocation for up to 32 messages, and there are rarely more.
+pub(crate) type MessageList = SmallVec<u32, 32>;
 
 /// The three kinds of network in stateright.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -51,15 +55,14 @@ impl NetworkKind {
         }
     }
 
-    /// Returns the messages that can be delivered or lost next: each distinct one, or in an ordered network the first
-    /// of each queue.
-    pub fn heads(self, inbox: &[u32], flow: impl Fn(u32) -> Flow) -> Vec<u32> {
-        let mut heads = inbox.to_vec();
+    /// Reduces an inbox to the messages that can be delivered or lost next: each distinct one, or in an ordered network
+    /// the first of each queue.
+    pub fn keep_heads(self, inbox: &mut MessageList, flow: impl Fn(u32) -> Flow) {
         match self {
-            NetworkKind::Set | NetworkKind::Bag => heads.dedup(),
-            NetworkKind::Queues => heads.dedup_by_key(|envelope| flow(*envelope)),
+            NetworkKind::Set => {}
+            NetworkKind::Bag => inbox.dedup(),
+            NetworkKind::Queues => inbox.dedup_by_key(|envelope| flow(*envelope)),
         }
-        heads
     }
 
     /// Returns the content hash of an inbox, given the hashes of its messages. Where order does not matter, hashes

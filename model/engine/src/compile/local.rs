@@ -52,14 +52,31 @@ pub(crate) struct KnownLocal {
     pub keys: Box<[u128]>,
     /// Bit set of the properties that this actor state violates or reaches.
     pub findings: u32,
-    /// Id of this state's `Reaction` to each incoming message, indexed by `KnownEnvelope::ordinal`.
+    /// Id of the [`Outcome`] of each incoming message, indexed by `KnownEnvelope::ordinal`.
     pub on_arrival: Lanes,
     /// Messages that were dropped as dead in this state, as a bit set indexed by `KnownEnvelope::ordinal`.
     pub dead: Lanes,
     /// Messages whose bit in `dead` is already computed, as a bit set with the same indexes.
     pub dead_known: Lanes,
-    /// Ids of the reactions to events without a message, such as timeouts and crashes. Computed on first use.
-    pub on_internal: OnceLock<Box<[u32]>>,
+    /// Events without a message, such as timeouts and crashes. They are listed on first use.
+    pub offered: OnceLock<Box<[Offered]>>,
+}
+
+/// An event without a message that is possible in an actor state, if the budgets afford its cause.
+pub(crate) struct Offered {
+    pub event: Event,
+    pub cause: Option<u8>,
+    /// Its outcome, computed on first use.
+    pub outcome: OnceLock<Outcome>,
+}
+
+/// The result of an event at an actor state.
+#[derive(Clone, Copy)]
+pub(crate) struct Outcome {
+    /// Id of the `Reaction`.
+    pub reaction: u32,
+    /// Number of the actor state afterwards.
+    pub local: u32,
 }
 
 /// Table entry of a message, which includes its sender and receiver.
@@ -70,6 +87,9 @@ pub(crate) struct KnownEnvelope {
     pub ordinal: u32,
     /// Sender and receiver.
     pub flow: (Id, Id),
+    /// Budgets that its delivery and its loss use.
+    pub cause_of_delivery: Option<u8>,
+    pub cause_of_loss: Option<u8>,
     pub origin: Origin,
     pub sequence: u32,
     /// Id of the `Reaction` that describes the loss of this message. Computed on first use.
@@ -121,7 +141,7 @@ impl<S: System + ?Sized> Clone for Local<S> {
 impl<S: System + ?Sized> PartialEq for Local<S> {
     fn eq(&self, other: &Self) -> bool {
         self.actor == other.actor
-            && self.state == other.state
+            && (Arc::ptr_eq(&self.state, &other.state) || self.state == other.state)
             && self.timers == other.timers
             && self.choices == other.choices
             && self.storage == other.storage
@@ -185,11 +205,10 @@ impl<S: System + ?Sized> Local<S> {
         let actor = &system.model().actors[self.actor];
         let mut state = Cow::Borrowed(&*self.state);
         let mut out = Out::new();
-        let mut after = self.clone();
 
         match event {
-            // The actor does not notice a loss, which changes only the network.
-            Event::Drop(_) => {}
+            // The actor notices neither a loss, which changes only the network, nor its own crash.
+            Event::Drop(_) | Event::Crash => {}
             Event::Deliver(_) => {
                 if self.crashed {
                     return None;
@@ -213,41 +232,48 @@ impl<S: System + ?Sized> Local<S> {
                 if is_no_op_with_timer(&state, &out, timer) {
                     return None;
                 }
-                // The timer is removed before the handler's commands are carried out, so that the handler can set it
-                // again.
-                after.timers.remove(index as usize);
-            }
-            Event::Crash => {
-                after.timers.clear();
-                after.choices.clear();
-                after.crashed = true;
             }
             Event::Recover => {
                 state = Cow::Owned(during(Call::Start, || {
                     actor.on_start(id, &self.storage, &mut out)
                 }));
-                after.crashed = false;
             }
             Event::Choose(key, index) => {
-                let (key, choice) = self.choice(key, index);
+                let (_, choice) = self.choice(key, index);
                 during(Call::Random, || {
                     actor.on_random(id, &mut state, choice, &mut out);
                 });
-                after.choices.remove(key);
             }
             // stateright has no such event. A search in term order uses it to move all actors to the next term.
-            Event::Enter(term) => {
-                system.terms()?.enter(id, &mut state, term, &mut out);
-                after.current_term = Some(term);
-            }
+            Event::Enter(term) => system.terms()?.enter(id, &mut state, term, &mut out),
         }
 
         // If the handler has not written to the state, the result shares the old state instead of copying it.
+        let mut after = self.before_commands(event);
         if let Cow::Owned(state) = state {
             after.state = Arc::new(state);
         }
         let sent = after.carry_out(out);
         Some((after, sent))
+    }
+
+    /// Returns this actor state with what an `event` changes by itself. For example, a timer that fires is removed
+    /// before the handler's commands are carried out, so that the handler can set it again.
+    fn before_commands(&self, event: Event) -> Local<S> {
+        let mut after = self.clone();
+        match event {
+            Event::Deliver(_) | Event::Drop(_) => {}
+            Event::Timeout(index) => drop(after.timers.remove(index as usize)),
+            Event::Crash => {
+                after.timers.clear();
+                after.choices.clear();
+                after.crashed = true;
+            }
+            Event::Recover => after.crashed = false,
+            Event::Choose(key, index) => drop(after.choices.remove(self.choice(key, index).0)),
+            Event::Enter(term) => after.current_term = Some(term),
+        }
+        after
     }
 
     fn choice(&self, key: u32, index: u32) -> (&str, &Random<S>) {

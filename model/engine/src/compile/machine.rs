@@ -14,34 +14,31 @@ mod reaction;
 mod reductions;
 mod row;
 
-use std::hash::BuildHasherDefault;
 use std::ops::Deref;
 use std::sync::OnceLock;
-use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU32, AtomicUsize, Ordering};
 
 use dashmap::DashMap;
+use foldhash::fast::FixedState;
 use parking_lot::Mutex;
 use stateright::actor::{Id, LossyNetwork};
 
 use self::cell::Arrivals;
-pub(crate) use self::reaction::{Reaction, ReactionResult};
-use self::row::SendOnly;
-pub(crate) use self::row::{Row, Successor, Summary};
+pub(crate) use self::reaction::{Reaction, ReactionResult, Sending};
+pub(crate) use self::row::Successor;
+use self::row::{Row, Summary};
 use crate::api::error::Error;
 use crate::api::reductions::Reductions;
-use crate::api::symmetry::Permutation;
+use crate::api::symmetry::Group;
 use crate::api::system::System;
+use crate::compile::causes::Causes;
 use crate::compile::global::{Effect, Global};
 use crate::compile::inbox::NetworkKind;
-use crate::compile::local::{Event, KnownEnvelope, KnownLocal};
+use crate::compile::local::{Event, KnownEnvelope, KnownLocal, Outcome};
 use crate::search::facts::{PropertyList, PropertySet};
 use crate::store::chunks::Chunks;
 use crate::store::hash::{Domain, content_hash, fold};
-use crate::store::interner::{Interner, MixHasher};
-
-/// Returned instead of a global state if a budget is used up, so that the step is impossible. No [`Global`] has this
-/// number.
-pub(crate) const NOT_AFFORDABLE: u32 = u32::MAX;
+use crate::store::interner::Interner;
 
 /// The tables of a model, and the model's code for what they do not contain yet.
 #[derive(Clone, Copy)]
@@ -59,33 +56,31 @@ pub(crate) trait Code: Sync {
     /// model.
     fn identity(&self) -> u128;
 
-    /// Returns all events at this actor state that need no message.
-    fn events(&self, local: u32) -> Vec<Event>;
+    /// Returns all events at this actor state that need no message, each with its [cause](System::cause).
+    fn events(&self, local: u32) -> Vec<(Event, Option<u8>)>;
 
-    /// Runs the actor's code for an event, and returns its reaction.
-    fn react(&self, local: u32, event: Event) -> Reaction;
+    /// Runs the actor's code for an event. Returns its reaction, and the number of its state afterwards.
+    fn react(&self, local: u32, event: Event) -> (Reaction, u32);
 
     /// Makes an actor enter a term. Returns its new state, and the properties that it violates or reaches by that.
     fn enter_term(&self, local: u32, term: u64) -> (u32, u32);
 
-    /// Returns the [cause](System::cause) and the [kind](System::kind) of the action that loses this message.
-    fn loss(&self, envelope: u32) -> (Option<usize>, u8);
+    /// Returns the [kind](System::kind) of the action that loses this message.
+    fn kind_of_loss(&self, envelope: u32) -> u8;
 
     /// Returns whether an actor in state `local` ignores the message `envelope`, now and forever.
     fn is_dead(&self, local: u32, envelope: u32) -> bool;
 
     /// Applies a step's effect to the part of a state that belongs to no actor: used budgets and history. Returns the
-    /// new part's number, or [`NOT_AFFORDABLE`] if the step would exceed a budget.
+    /// new part's number. The budgets must afford the step.
     fn apply_effect(&self, global: u32, effect: u32) -> u32;
-
-    /// Returns whether the budgets in state `global` allow one more action with this cause. True if `cause` is `None`.
-    fn affords(&self, global: u32, cause: Option<u8>) -> bool;
 
     /// Returns the properties of actor pairs that the actor states `a` and `b` violate or reach, as a bit set.
     fn findings_of_pair(&self, a: u32, b: u32) -> u32;
 
-    /// Returns the properties of all actors together that these actor states violate or reach, as a bit set.
-    fn findings_of_all(&self, locals: &[u32]) -> u32;
+    /// Returns the properties of all actors together that these actor states violate or reach, as a bit set. The
+    /// `skipped` ones are not evaluated.
+    fn findings_of_all(&self, locals: &[u32], skipped: PropertySet) -> u32;
 
     /// Returns the properties that a step violates or reaches, as a bit set. In it, the actor state `before` handles
     /// `event`. `locals` are the states of all actors afterwards.
@@ -113,8 +108,10 @@ pub(crate) trait Code: Sync {
 pub(crate) struct Cell {
     /// Contribution of the cell to the fingerprint of a state, which is a sum.
     pub fingerprint: u64,
-    /// Steps that the actor can take with this state and inbox, computed on first use.
-    pub row: OnceLock<Row>,
+    /// The same under each permutation: see [`Tables::fingerprints`]. Empty without symmetry.
+    pub fingerprints: Box<[u64]>,
+    /// Steps that the actor can take with this state and inbox, computed on first use. Rows for other budgets follow it.
+    row: OnceLock<Row>,
     /// Number of the entry in [`Tables::replies`] with all that the actor sends at once, computed on first use.
     pub replies: OnceLock<u32>,
     pub local: u32,
@@ -136,7 +133,7 @@ pub(crate) struct Tables {
     pub actors: usize,
     pub network: NetworkKind,
     /// Symmetry group. Contains only the identity if there is no symmetry.
-    pub group: Vec<Permutation>,
+    pub group: Group,
     pub reductions: Reductions,
     pub seed: u64,
     pub lossy: bool,
@@ -149,18 +146,19 @@ pub(crate) struct Tables {
     pub envelopes: Interner<KnownEnvelope>,
     pub bundles: Interner<Box<[u32]>>,
     pub cells: Interner<Cell>,
-    /// Fingerprints of each cell under each permutation: see [`Tables::fingerprints`]. Empty without symmetry.
-    pub cell_fingerprints: Chunks<AtomicU64>,
-    pub reactions: Chunks<OnceLock<Reaction>>,
-    pub reaction_count: AtomicU32,
+    reactions: Interner<Reaction>,
+    /// Outcomes of the deliveries to all actor states, and their number.
+    outcomes: Chunks<OnceLock<Outcome>>,
+    outcome_count: AtomicU32,
+    /// Sets of causes that some global state affords.
+    pub cause_sets: Interner<Causes>,
     /// Messages that were ever sent to each actor.
     pub arrivals: Box<[Arrivals]>,
     pub summaries: Interner<Summary>,
-    pub send_only: Interner<Box<[SendOnly]>>,
-    /// Lists of messages that are sent at once: index of the receiver, and id of its bundle.
-    pub replies: Interner<Box<[(u32, u32)]>>,
+    /// Lists of messages that are sent at once.
+    pub replies: Interner<Box<[Sending]>>,
     /// Results of [`Code::enter_term`], by its arguments.
-    entered: DashMap<(u32, u64), (u32, u32)>,
+    entered: DashMap<(u32, u64), (u32, u32), FixedState>,
     /// Numbers of the actor states before and after each step of an actor, for the test of dropped messages. Empty if no
     /// message can be dropped.
     pub local_steps: Mutex<Vec<(u32, u32)>>,
@@ -168,13 +166,10 @@ pub(crate) struct Tables {
     /// Number of actor states, messages and global states created so far. Records the creation order for checkpoints.
     created: AtomicU32,
     pub globals: Interner<Global>,
-    pub global_fingerprints: Chunks<AtomicU64>,
     /// Next global state, by the numbers of the previous one (upper half) and of the effect (lower half).
-    effects_applied: DashMap<u64, u32, BuildHasherDefault<MixHasher>>,
-    /// Total number of steps stored for all cells, to estimate memory in [`Machine::bytes`].
-    pub step_count: AtomicU64,
-    /// Number of words in all inboxes, for [`Machine::bytes`].
-    pub inbox_words: AtomicU64,
+    effects_applied: DashMap<u64, u32, FixedState>,
+    /// Memory that cells own on the heap: their inboxes, fingerprints and rows.
+    cell_bytes: AtomicUsize,
     /// First error that was found in the model.
     pub error: OnceLock<Error>,
 }
@@ -192,14 +187,12 @@ impl Tables {
     pub fn new<S: System + ?Sized>(
         system: &S,
         properties: PropertyList,
-        group: Vec<Permutation>,
+        group: Group,
         reductions: Reductions,
         seed: u64,
     ) -> Tables {
         let model = system.model();
         let network = NetworkKind::of(&model.init_network);
-        // There are two fingerprints for each permutation. The second one tells states apart whose first ones collide.
-        let stride = 2 * group.len();
 
         let tables = Tables {
             properties,
@@ -221,29 +214,29 @@ impl Tables {
             envelopes: Interner::new(),
             bundles: Interner::new(),
             cells: Interner::new(),
-            cell_fingerprints: Chunks::with_stride(stride),
-            reactions: Chunks::new(),
-            reaction_count: AtomicU32::new(0),
+            reactions: Interner::new(),
+            outcomes: Chunks::new(),
+            outcome_count: AtomicU32::new(0),
+            cause_sets: Interner::new(),
             arrivals: model.actors.iter().map(|_| Arrivals::new()).collect(),
             summaries: Interner::new(),
-            send_only: Interner::new(),
             replies: Interner::new(),
             entered: DashMap::default(),
             local_steps: Mutex::default(),
             effects: Interner::new(),
             created: AtomicU32::new(0),
             globals: Interner::new(),
-            global_fingerprints: Chunks::with_stride(stride),
             group,
             effects_applied: DashMap::default(),
-            step_count: AtomicU64::new(0),
-            inbox_words: AtomicU64::new(0),
+            cell_bytes: AtomicUsize::new(0),
             error: OnceLock::new(),
         };
 
         // An effect is a step's change to the global part of a state. The search takes effect 0 to mean "no change", so
         // the empty effect must be stored first.
-        tables.effect_number(Effect::default());
+        let empty = Effect::default();
+        let key = content_hash(Domain::Effect, &empty);
+        tables.effects.intern(key, || empty);
         tables
     }
 
@@ -274,37 +267,24 @@ impl Tables {
         self.envelopes.get(envelope).flow
     }
 
-    /// Returns what `cell` adds to the fingerprint of a state under each permutation, followed by what it adds to the
-    /// check fingerprint under each permutation. Only available with symmetry.
-    #[inline]
-    pub fn fingerprints(&self, cell: u32) -> &[AtomicU64] {
-        self.cell_fingerprints.all(cell)
-    }
-
     /// Returns what `global` adds to the fingerprint of a state.
     #[inline]
     pub(crate) fn global_fingerprint(&self, global: u32) -> u64 {
-        self.global_fingerprints(global)[0].load(Ordering::Relaxed)
+        self.globals.get(global).fingerprints[0]
     }
 
-    /// Returns what `global` adds to the fingerprint of a state under each permutation, followed by what it adds to the
-    /// check fingerprint under each permutation.
-    #[inline]
-    pub(crate) fn global_fingerprints(&self, global: u32) -> &[AtomicU64] {
-        self.global_fingerprints.all(global)
-    }
-
-    /// Sets the fingerprints of a cell or of a global state. `key` returns its content hash under the permutation with
-    /// a given index.
-    pub(crate) fn set_fingerprints(&self, fingerprints: &[AtomicU64], key: impl Fn(usize) -> u128) {
+    /// Returns what a cell or a global state adds to the fingerprint of a state under each permutation, followed by what
+    /// it adds to the check fingerprint, which tells states apart whose first ones collide. `key` returns its content hash
+    /// under the permutation with a given index.
+    pub(crate) fn fingerprints(&self, key: impl Fn(usize) -> u128) -> Box<[u64]> {
         let permutations = self.group.len();
+        let mut fingerprints = vec![0; 2 * permutations];
         for by in 0..permutations {
             let key = key(by);
-            fingerprints[by].store(fold(key, self.seed), Ordering::Relaxed);
-            if let Some(second) = fingerprints.get(permutations + by) {
-                second.store(fold(key, !self.seed), Ordering::Relaxed);
-            }
+            fingerprints[by] = fold(key, self.seed);
+            fingerprints[permutations + by] = fold(key, !self.seed);
         }
+        fingerprints.into()
     }
 
     /// Returns the content hash of an inbox under the permutation with the index `by`.
@@ -323,6 +303,9 @@ impl Tables {
 
     /// Returns the id of an effect: a step's change to the global state. The empty effect has id 0.
     pub(crate) fn effect_number(&self, effect: Effect) -> u32 {
+        if effect == Effect::default() {
+            return 0;
+        }
         self.effects
             .intern(content_hash(Domain::Effect, &effect), || effect)
             .0
@@ -331,27 +314,18 @@ impl Tables {
 
 impl Machine<'_> {
     /// Returns the memory used by all tables, in bytes, without what actor states own on the heap.
-    #[expect(
-        clippy::cast_possible_truncation,
-        reason = "sizes in memory fit in a usize"
-    )]
     pub fn bytes(self) -> usize {
-        let steps = self.step_count.load(Ordering::Relaxed) as usize * size_of::<Successor>();
-        let inboxes = self.inbox_words.load(Ordering::Relaxed) as usize * size_of::<u32>();
-        // Each cell has two allocations, with an overhead of about 16 bytes each.
-        let overhead = self.cells.len() as usize * 32;
-        let cells =
-            self.cells.bytes() + self.cell_fingerprints.bytes() + steps + inboxes + overhead;
-
+        let cells = self.cells.bytes() + self.cell_bytes.load(Ordering::Relaxed);
         let parts = self.locals.bytes()
             + self.envelopes.bytes()
             + self.bundles.bytes()
             + self.globals.bytes();
         let maps = (self.effects_applied.len() + self.entered.len()) * 64;
-        cells + parts + maps + self.reactions.bytes() + self.code.bytes()
+        let reactions = self.reactions.bytes() + self.outcomes.bytes();
+        cells + parts + maps + reactions + self.code.bytes()
     }
 
-    /// Returns the global state after `effect`, or [`NOT_AFFORDABLE`] if a budget is used up.
+    /// Returns the global state after `effect`.
     pub(crate) fn apply_effect(self, global: u32, effect: u32) -> u32 {
         let key = u64::from(global) << 32 | u64::from(effect);
         if let Some(next) = self.effects_applied.get(&key) {

@@ -88,9 +88,10 @@ impl<S: System + ?Sized> Properties<S> {
         })
     }
 
-    /// Returns the properties that the states of all actors together violate or reach, as a bit set.
-    pub(crate) fn of_tuple(&self, states: &[&State<S>]) -> u32 {
-        self.findings(|reads, reported| match reads {
+    /// Returns the properties that the states of all actors together violate or reach, as a bit set. The `skipped`
+    /// ones are not evaluated.
+    pub(crate) fn of_tuple(&self, states: &[&State<S>], skipped: PropertySet) -> u32 {
+        self.findings_except(skipped, |reads, reported| match reads {
             Reads::All(holds) => holds(states) == reported,
             Reads::Transition(holds) => holds(states, None) == reported,
             _ => false,

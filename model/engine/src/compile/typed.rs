@@ -11,20 +11,25 @@ mod state_builder;
 mod term_order;
 
 use std::fmt::Debug;
-use std::sync::atomic::AtomicU32;
 use std::sync::{Arc, OnceLock};
 
+use dashmap::DashMap;
+use foldhash::fast::FixedState;
+use smallvec::SmallVec;
 use stateright::actor::{ActorModelAction, Envelope, Id, Network};
 
 pub(crate) use self::dropped::DroppedTest;
+use crate::api::audit::AuditSample;
 use crate::api::error::Error;
 use crate::api::reductions::Reductions;
-use crate::api::symmetry::Permutation;
+use crate::api::settings::Settings;
+use crate::api::symmetry::{Group, Permutation};
 use crate::api::system::{Action, Msg, Reads, System};
+use crate::compile::causes::Causes;
 use crate::compile::global::{Effect, Global, actor_index};
 use crate::compile::inbox::{NetworkKind, borrowed, envelopes};
 use crate::compile::local::{Event, KnownEnvelope, KnownLocal, Local, Origin, Transition};
-use crate::compile::machine::{Code, Machine, NOT_AFFORDABLE, Reaction, ReactionResult, Tables};
+use crate::compile::machine::{Code, Machine, Reaction, ReactionResult, Tables};
 use crate::compile::property::Properties;
 use crate::search::facts::PropertySet;
 use crate::sort::sort_short;
@@ -43,27 +48,33 @@ pub(crate) struct TypedModel<'a, S: System + ?Sized> {
     /// The only actions to take, besides deliveries that raise a term. `None` to take all.
     pub guide: Option<Vec<Action<S>>>,
     budgets: Vec<u32>,
-    /// Number of results of properties of several actors that were tested against the symmetries.
-    audited_groups: AtomicU32,
+    /// All causes that the system declares.
+    causes: Vec<u8>,
+    audits: Arc<AuditSample>,
+    /// For the hash of each renaming of an actor state: the number of that state, and the index of the permutation.
+    renamings: DashMap<u128, (u32, usize), FixedState>,
     locals: Values<Local<S>>,
     envelopes: Values<Envelope<Msg<S>>>,
     histories: Values<S::History>,
 }
 
 impl<'a, S: System + ?Sized> TypedModel<'a, S> {
-    /// Creates the model of `system`, with empty tables. `group` has the permutations of its symmetry, the identity first.
+    /// Creates the model of `system`, with empty tables. `group` has the permutations of its symmetry.
     pub fn new(
         system: &'a S,
         properties: Properties<S>,
-        group: Vec<Permutation>,
+        group: Group,
         reductions: Reductions,
-        seed: u64,
+        settings: &Settings,
     ) -> TypedModel<'a, S> {
+        let facts = properties.facts.clone();
         TypedModel {
-            tables: Tables::new(system, properties.facts.clone(), group, reductions, seed),
+            tables: Tables::new(system, facts, group, reductions, settings.seed()),
             guide: None,
             budgets: system.budgets(),
-            audited_groups: AtomicU32::new(0),
+            causes: system.causes().into_iter().map(narrow).collect(),
+            audits: Arc::clone(&settings.audits),
+            renamings: DashMap::default(),
             system,
             properties,
             locals: Values::new(),
@@ -120,12 +131,13 @@ impl<'a, S: System + ?Sized> TypedModel<'a, S> {
 
             // Symmetry needs the state's hash under each permutation. The first permutation is the identity, whose hash
             // is `key`.
-            for by in &self.tables.group[1..] {
-                renamed.push(self.permuted(&local, by));
-            }
-            let keys = std::iter::once(key)
-                .chain(renamed.iter().map(Local::key))
-                .collect();
+            let keys = self.keys_from_orbit(&local, key).unwrap_or_else(|| {
+                for by in &self.tables.group[1..] {
+                    renamed.push(self.permuted(&local, by));
+                }
+                let renamed_keys = renamed.iter().map(Local::key);
+                std::iter::once(key).chain(renamed_keys).collect()
+            });
 
             let known = KnownLocal {
                 actor: local.actor,
@@ -137,10 +149,10 @@ impl<'a, S: System + ?Sized> TypedModel<'a, S> {
                 findings: self
                     .properties
                     .of_local(Id::from(local.actor), &local.state),
-                on_arrival: Lanes::new(),
-                on_internal: OnceLock::new(),
-                dead: Lanes::new(),
-                dead_known: Lanes::new(),
+                on_arrival: Lanes::default(),
+                offered: OnceLock::new(),
+                dead: Lanes::default(),
+                dead_known: Lanes::default(),
             };
             let _ = self.locals.make(number).set(local);
             known
@@ -151,15 +163,25 @@ impl<'a, S: System + ?Sized> TypedModel<'a, S> {
 
         // Symmetry merges states by the hashes of their renamed parts. So a renamed actor state must also equal the
         // stored one that has the same hash, if there is one.
-        for (local, &key) in renamed
-            .iter()
-            .zip(&self.tables.locals.get(number).keys[1..])
-        {
-            if let Some(known) = self.tables.locals.find(key) {
+        let keys = &self.tables.locals.get(number).keys;
+        for (by, local) in (1..).zip(&renamed) {
+            if let Some(known) = self.tables.locals.find(keys[by]) {
                 self.check_hash(known, Some(local));
             }
+            self.renamings.insert(keys[by], (number, by));
         }
         number
+    }
+
+    /// Returns the hashes of `local` under each permutation, if it is the renaming of a known actor state. It has the
+    /// same hashes as that state, in another order. `key` is its own hash.
+    fn keys_from_orbit(&self, local: &Local<S>, key: u128) -> Option<Box<[u128]>> {
+        let group = &self.tables.group;
+        let (original, by) = *self.renamings.get(&key)?;
+        self.check_same_hash(&self.permuted(self.local(original), &group[by]), local);
+
+        let keys = &self.tables.locals.get(original).keys;
+        Some(group.products[by].iter().map(|both| keys[*both]).collect())
     }
 
     /// Returns the number of a message. Stores the message if it is new.
@@ -185,11 +207,14 @@ impl<'a, S: System + ?Sized> TypedModel<'a, S> {
 
             // The ordinal is the message's index in its receiver's tables. A message to an actor that does not exist is
             // in no such table, and gets 0 as a placeholder.
-            let receiver = actor_index(envelope.dst, self.tables.actors);
+            let Envelope { src, dst, msg } = envelope.clone();
+            let receiver = actor_index(dst, self.tables.actors);
             let known = KnownEnvelope {
                 keys,
+                cause_of_delivery: self.cause(&ActorModelAction::Deliver { src, dst, msg }),
+                cause_of_loss: self.cause(&ActorModelAction::Drop(envelope.clone())),
                 ordinal: receiver.map_or(0, |actor| self.tables.arrivals[actor].add(number)),
-                flow: (envelope.src, envelope.dst),
+                flow: (src, dst),
                 origin,
                 sequence: self.tables.next_sequence(),
                 on_loss: OnceLock::new(),
@@ -265,11 +290,12 @@ impl<'a, S: System + ?Sized> TypedModel<'a, S> {
         // `make` takes the history if the global state is new.
         let mut duplicate = Some(history);
         let make = |number| {
-            tables.set_fingerprints(tables.global_fingerprints.make_all(number), |by| keys[by]);
             let history = duplicate.take().expect("made once");
             let _ = self.histories.make(number).set(history);
             Global {
                 sequence: tables.next_sequence(),
+                fingerprints: tables.fingerprints(|by| keys[by]),
+                affordable: self.affordable(&global.spent),
                 ..global
             }
         };
@@ -287,6 +313,31 @@ impl<'a, S: System + ?Sized> TypedModel<'a, S> {
             }
         }
         number
+    }
+
+    /// Returns the id of the set of causes that are still possible when this much of the budgets is `spent`.
+    fn affordable(&self, spent: &[u32]) -> u32 {
+        let mut affordable = Causes::default();
+        let mut after = spent.to_vec();
+        for &cause in &self.causes {
+            if self.system.spend(&self.budgets, cause.into(), &mut after) {
+                affordable.insert(cause);
+                after.copy_from_slice(spent);
+            }
+        }
+
+        let key = content_hash(Domain::Causes, &affordable);
+        self.tables.cause_sets.intern(key, || affordable).0
+    }
+
+    /// Returns the cause of an action. One that the system does not declare would never be affordable, so it panics.
+    fn cause(&self, action: &Action<S>) -> Option<u8> {
+        let cause = narrow(self.system.cause(action)?);
+        assert!(
+            self.causes.contains(&cause),
+            "`System::causes` lacks {cause}"
+        );
+        Some(cause)
     }
 
     /// Returns the content hash of a global state under the permutation with the index `by`: the sum over its parts.
@@ -433,8 +484,13 @@ impl<'a, S: System + ?Sized> TypedModel<'a, S> {
 
     /// Fills in a `reaction`, the stored result of one event at the actor state `number`, so that the search never has
     /// to run the actor's code for that event again. `transition` is what the code has returned: the new actor state,
-    /// and the sent messages.
-    fn add_transition(&self, reaction: &mut Reaction, number: u32, transition: Transition<S>) {
+    /// and the sent messages. Returns the number of the new actor state.
+    fn add_transition(
+        &self,
+        reaction: &mut Reaction,
+        number: u32,
+        transition: Transition<S>,
+    ) -> u32 {
         let tables = &self.tables;
         let before = self.local(number);
         let (after, _) = &transition;
@@ -447,7 +503,8 @@ impl<'a, S: System + ?Sized> TypedModel<'a, S> {
         // The findings are the properties that the step, or the new actor state, violates or reaches. Properties of
         // steps apply only if the actor's own state has changed, and not just its timers or messages.
         let (after, sent) = transition;
-        if before.state != after.state {
+        let is_unchanged = after == *before;
+        if !is_unchanged && before.state != after.state {
             reaction.findings =
                 self.properties
                     .of_step(Id::from(before.actor), &before.state, &after.state);
@@ -459,12 +516,14 @@ impl<'a, S: System + ?Sized> TypedModel<'a, S> {
             .into_iter()
             .map(|envelope| self.envelope_number(envelope, origin))
             .collect();
-        let local = self.local_number(after, origin);
-        // After the search, `test_dropped` follows the recorded steps, to test that a message which was dropped as dead
-        // has no effect in any later state of its receiver.
-        tables.record_step(number, local);
-
-        reaction.findings |= tables.locals.get(local).findings;
+        let mut local = number;
+        if !is_unchanged {
+            local = self.local_number(after, origin);
+            reaction.findings |= tables.locals.get(local).findings;
+            // After the search, `test_dropped` follows the recorded steps, to test that a message which was dropped as
+            // dead has no effect in any later state of its receiver.
+            tables.record_step(number, local);
+        }
 
         // Divide the messages by where they are kept: in the cells of other actors, in the sender's own cell, or in the
         // global part if the receiver does not exist.
@@ -479,9 +538,9 @@ impl<'a, S: System + ?Sized> TypedModel<'a, S> {
         reaction.changes_actor = local != number;
         reaction.sends = routed.to_others;
         reaction.result = ReactionResult::Step {
-            local,
             to_self: routed.to_self,
         };
+        local
     }
 }
 
@@ -579,19 +638,20 @@ impl<S: System + ?Sized> Code for TypedModel<'_, S> {
         )
     }
 
-    fn events(&self, local: u32) -> Vec<Event> {
-        self.local(local).events(self.tables.max_crashes > 0)
+    fn events(&self, local: u32) -> Vec<(Event, Option<u8>)> {
+        let events = self.local(local).events(self.tables.max_crashes > 0);
+        let with_cause = |event| (event, self.cause(&self.action(local, event)));
+        events.into_iter().map(with_cause).collect()
     }
 
-    fn react(&self, number: u32, event: Event) -> Reaction {
+    fn react(&self, number: u32, event: Event) -> (Reaction, u32) {
         let local = self.local(number);
         let action = self.action(number, event);
-        let narrow = |index: usize| u8::try_from(index).expect("at most 256");
         let mut reaction = Reaction {
             effect: 0,
             findings: 0,
             kind: narrow(self.system.kind(&action)),
-            cause: self.system.cause(&action).map(narrow),
+            cause: self.cause(&action),
             is_crash: event == Event::Crash,
             changes_actor: false,
             sends: Box::default(),
@@ -600,27 +660,27 @@ impl<S: System + ?Sized> Code for TypedModel<'_, S> {
         };
 
         if self.is_too_early(local, event) || !self.is_guided(local, &action) {
-            return reaction;
+            return (reaction, number);
         }
 
         let answer = self.answer(local, event, self.envelope_of(event));
-        self.audit(number, event, &answer);
+        self.audit(number, event, &action, &answer);
+        let mut next = number;
         match answer {
             Err(panic) => reaction.result = ReactionResult::Panic(panic),
             Ok(None) => {}
-            Ok(Some(transition)) => self.add_transition(&mut reaction, number, transition),
+            Ok(Some(transition)) => next = self.add_transition(&mut reaction, number, transition),
         }
-        reaction
+        (reaction, next)
     }
 
     fn enter_term(&self, local: u32, term: u64) -> (u32, u32) {
         self.enter(local, term)
     }
 
-    fn loss(&self, envelope: u32) -> (Option<usize>, u8) {
+    fn kind_of_loss(&self, envelope: u32) -> u8 {
         let action = ActorModelAction::Drop(self.envelope(envelope).clone());
-        let kind = u8::try_from(self.system.kind(&action)).expect("at most 256");
-        (self.system.cause(&action), kind)
+        narrow(self.system.kind(&action))
     }
 
     fn is_dead(&self, local: u32, envelope: u32) -> bool {
@@ -630,7 +690,7 @@ impl<S: System + ?Sized> Code for TypedModel<'_, S> {
             || self.system.removes_dead() && self.system.is_dead(*dst, &receiver.state, *src, msg)
     }
 
-    /// Returns the number of the global part that follows `global` after a step with this effect, or `NOT_AFFORDABLE`.
+    /// Returns the number of the global part that follows `global` after a step with this effect.
     /// The global part is all of a state that belongs to no actor, such as the history and the used budgets. A budget
     /// limits how often an event, such as a crash, can happen in an execution.
     fn apply_effect(&self, global: u32, effect_id: u32) -> u32 {
@@ -638,12 +698,14 @@ impl<S: System + ?Sized> Code for TypedModel<'_, S> {
         let old = tables.globals.get(global);
         let effect = tables.effects.get(effect_id);
 
-        // Charge the step to its budget. If that budget is used up, the step is impossible.
+        // Charge the step to its budget.
         let mut spent = old.spent.clone();
-        if let Some(cause) = effect.cause
-            && !self.system.spend(&self.budgets, cause, &mut spent)
-        {
-            return NOT_AFFORDABLE;
+        if let Some(cause) = effect.cause {
+            let is_affordable = self.system.spend(&self.budgets, cause, &mut spent);
+            assert!(
+                is_affordable,
+                "`System::spend` depends on more than its arguments"
+            );
         }
         // The budget counters also store what the system has observed in the step, if its budgets depend on that.
         if let Some(observation) = effect.news {
@@ -677,15 +739,6 @@ impl<S: System + ?Sized> Code for TypedModel<'_, S> {
         self.global_number(next, self.history_after(history, effect))
     }
 
-    fn affords(&self, global: u32, cause: Option<u8>) -> bool {
-        let Some(cause) = cause else {
-            return true;
-        };
-        let mut spent = self.tables.globals.get(global).spent.clone();
-        self.system
-            .spend(&self.budgets, usize::from(cause), &mut spent)
-    }
-
     fn findings_of_pair(&self, a: u32, b: u32) -> u32 {
         let [first, second] = [a, b].map(|number| self.local(number));
         let findings = self.properties.of_pair(
@@ -700,17 +753,17 @@ impl<S: System + ?Sized> Code for TypedModel<'_, S> {
         findings
     }
 
-    fn findings_of_all(&self, locals: &[u32]) -> u32 {
-        let states: Vec<_> = locals
+    fn findings_of_all(&self, locals: &[u32], skipped: PropertySet) -> u32 {
+        let states: SmallVec<_, 8> = locals
             .iter()
             .map(|&local| &*self.local(local).state)
             .collect();
-        let findings = self.properties.of_tuple(&states);
+        let findings = self.properties.of_tuple(&states, skipped);
 
         self.audit_renamed_group(locals, findings, |renamed| {
             sort_short(renamed, |a, b| a.0.cmp(&b.0));
             let states: Vec<_> = renamed.iter().map(|(_, state)| state).collect();
-            self.properties.of_tuple(&states)
+            self.properties.of_tuple(&states, skipped)
         });
         findings
     }
@@ -755,4 +808,9 @@ impl<S: System + ?Sized> Code for TypedModel<'_, S> {
     fn bytes(&self) -> usize {
         self.locals.bytes() + self.envelopes.bytes() + self.histories.bytes()
     }
+}
+
+/// Returns a kind or a cause as the tables store it.
+fn narrow(index: usize) -> u8 {
+    u8::try_from(index).expect("at most 256")
 }

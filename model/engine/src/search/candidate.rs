@@ -80,6 +80,13 @@ impl StepId {
 }
 
 impl<const W: usize> Candidate<W> {
+    /// Replaces the part of the state at `place` by the one with this `number`, which adds `delta` to the fingerprint.
+    #[inline]
+    pub fn replace(&mut self, place: usize, number: u32, delta: u64) {
+        self.state[place] = number;
+        self.fingerprint = self.fingerprint.wrapping_add(delta);
+    }
+
     /// Returns the step that led to this candidate state, to report a property that is violated or reached there.
     pub fn last_step(&self) -> LastStep {
         LastStep {

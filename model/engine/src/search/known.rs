@@ -37,6 +37,12 @@ fn tag(fingerprint: u64) -> u64 {
     fingerprint << 32
 }
 
+/// Returns whether a `word` of exact mode has the tag of this fingerprint.
+#[inline]
+fn has_tag(word: u64, fingerprint: u64) -> bool {
+    (word ^ tag(fingerprint)) >> 32 == 0
+}
+
 /// Returns the number of the state in a word of exact mode.
 #[inline]
 #[expect(
@@ -100,10 +106,21 @@ impl<const W: usize> Known<'_, W> {
             .map(number_in)
     }
 
+    /// Reads the stored state that a candidate with this fingerprint will be compared with, if there is one, to bring it
+    /// into the cache. Only for exact mode.
+    #[inline]
+    pub fn touch_similar(&self, fingerprint: u64) -> u64 {
+        let is_similar = |stored| has_tag(stored, fingerprint);
+        match self.visited.find(table_key(fingerprint), is_similar) {
+            Some(word) if self.symmetric => self.records.check(number_in(word)),
+            Some(word) => self.records.read(number_in(word))[0].into(),
+            None => 0,
+        }
+    }
+
     #[inline]
     fn is_same(&self, stored: u64, fingerprint: u64, check: u64, state: &State<W>) -> bool {
-        let has_same_tag = (stored ^ tag(fingerprint)) >> 32 == 0;
-        if !has_same_tag {
+        if !has_tag(stored, fingerprint) {
             return false;
         }
 

@@ -9,6 +9,8 @@ use crate::platform::{HAS_THREADS, Instant};
 
 /// Interval between progress reports.
 const PROGRESS_INTERVAL: Duration = Duration::from_millis(50);
+/// Interval between questions to the system about the memory of the process. Each takes about a millisecond.
+const MEMORY_INTERVAL: Duration = Duration::from_millis(250);
 /// Number of new states that count as a millisecond where there is no clock.
 const STATES_PER_MILLI: u64 = 50;
 
@@ -21,14 +23,16 @@ pub(super) struct Clock {
     last_checkpoint: Instant,
 }
 
-/// The work that is due when a thread looks at the clock.
-#[derive(PartialEq, Eq)]
+/// The work that is due when a thread looks at the clock. Each includes the earlier ones.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Due {
     Nothing,
     /// The limits must be checked. This is due once in a millisecond.
     Limits,
     /// The progress must be reported too. This is due once in a [`PROGRESS_INTERVAL`].
-    LimitsAndProgress,
+    Progress,
+    /// The memory of the whole process must be checked too. This is due once in a [`MEMORY_INTERVAL`].
+    Memory,
 }
 
 /// The reason for a search to stop, and the most memory that it has used.
@@ -69,9 +73,11 @@ impl Clock {
         }
 
         let before = self.last_look.fetch_max(now, Ordering::Relaxed);
-        let interval = millis(PROGRESS_INTERVAL);
-        if now / interval > before / interval {
-            Due::LimitsAndProgress
+        let has_passed = |interval| now / millis(interval) > before / millis(interval);
+        if has_passed(MEMORY_INTERVAL) {
+            Due::Memory
+        } else if has_passed(PROGRESS_INTERVAL) {
+            Due::Progress
         } else {
             Due::Limits
         }

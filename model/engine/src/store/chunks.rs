@@ -7,59 +7,33 @@ const FIRST: u32 = 10;
 const LAST: u32 = 20;
 pub(super) const CHUNKS: usize = (LAST - FIRST) as usize + (1 << (32 - LAST));
 
-/// An array of up to 2^32 slots, allocated in chunks on first use. Every slot holds `stride` items.
+/// An array of up to 2^32 slots, allocated in chunks on first use.
 pub(crate) struct Chunks<T> {
     /// The items of each chunk, once it is allocated.
     allocations: Box<[OnceLock<Box<[T]>>]>,
-    stride: usize,
     bytes: AtomicUsize,
 }
 
 impl<T: Default> Chunks<T> {
     pub fn new() -> Chunks<T> {
-        Chunks::with_stride(1)
-    }
-
-    /// Creates an array with `stride` items in each slot.
-    pub(crate) fn with_stride(stride: usize) -> Chunks<T> {
-        let allocations = (0..CHUNKS).map(|_| OnceLock::new()).collect();
         Chunks {
-            allocations,
-            stride,
+            allocations: (0..CHUNKS).map(|_| OnceLock::new()).collect(),
             bytes: AtomicUsize::new(0),
         }
     }
 
-    /// Returns the first item of slot `slot`. Allocates its chunk if necessary.
+    /// Returns the item of slot `slot`. Allocates its chunk if necessary.
     pub fn make(&self, slot: u32) -> &T {
-        &self.make_all(slot)[0]
-    }
-
-    /// Returns the items of slot `slot`. Allocates their chunk if necessary.
-    pub(crate) fn make_all(&self, slot: u32) -> &[T] {
         let (chunk, offset, size) = locate(slot);
         let chunk = self.allocations[chunk].get_or_init(|| {
-            let items = size * self.stride;
             self.bytes
-                .fetch_add(items * size_of::<T>(), Ordering::Relaxed);
-            (0..items).map(|_| T::default()).collect()
+                .fetch_add(size * size_of::<T>(), Ordering::Relaxed);
+            (0..size).map(|_| T::default()).collect()
         });
-        &chunk[offset * self.stride..][..self.stride]
+        &chunk[offset]
     }
 
-    /// Returns the items of slot `slot`.
-    ///
-    /// # Panics
-    ///
-    /// Panics if the chunk was never allocated, or was dropped.
-    #[inline]
-    pub fn all(&self, slot: u32) -> &[T] {
-        let (chunk, offset, _) = locate(slot);
-        &self.allocations[chunk].get().expect("an allocated chunk")[offset * self.stride..]
-            [..self.stride]
-    }
-
-    /// Returns the item of slot `slot`. Only for arrays with one item in each slot.
+    /// Returns the item of slot `slot`.
     ///
     /// # Panics
     ///

@@ -19,6 +19,8 @@ pub(crate) enum Domain {
     Bundle,
     Summary,
     Program,
+    Reaction,
+    Causes,
 }
 
 /// Returns the 128-bit content hash of `value`.

@@ -1,7 +1,5 @@
 //! Interning: equal contents get the same number.
 
-use std::hash::Hasher;
-
 use hashbrown::HashTable;
 
 use super::chunks::Chunks;
@@ -102,29 +100,8 @@ impl<T> Interner<T> {
 
     /// Returns the memory used, in bytes, without what contents own on the heap.
     pub fn bytes(&self) -> usize {
-        // A table has 8 slots for 7 entries, and a control byte for each slot.
-        let of_table = |table: &Numbers| table.capacity() * 8 / 7 * (size_of::<(u32, u32)>() + 1);
-        let of_shard = |shard: &Mutex<Numbers>| shard.lock().map_or(0, |table| of_table(&table));
-        self.items.bytes() + self.shards.iter().map(of_shard).sum::<usize>()
-    }
-}
-
-/// A fast hasher for keys that are hashes or small numbers.
-#[derive(Default)]
-pub(crate) struct MixHasher(u64);
-
-impl Hasher for MixHasher {
-    fn finish(&self) -> u64 {
-        self.0
-    }
-
-    fn write(&mut self, bytes: &[u8]) {
-        for byte in bytes {
-            self.0 = self.0.rotate_left(8) ^ u64::from(*byte);
-        }
-    }
-
-    fn write_u64(&mut self, key: u64) {
-        self.0 = mix(key);
+        // A slot has a control byte besides its entry, and a table that doubles is about two thirds full.
+        let of_entry = (size_of::<(u32, u32)>() + 1) * 3 / 2;
+        self.items.bytes() + self.len() as usize * of_entry
     }
 }

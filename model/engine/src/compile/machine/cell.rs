@@ -10,13 +10,10 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use smallvec::SmallVec;
 
 use super::{Cell, Machine, Tables};
-use crate::compile::inbox::NetworkKind;
+use crate::compile::inbox::{MessageList, NetworkKind};
 use crate::compile::local::Event;
 use crate::store::chunks::Chunks;
 use crate::store::hash::fold;
-
-/// List of message numbers. It needs no heap allocation for up to 32 messages, and there are rarely more.
-pub(crate) type MessageList = SmallVec<u32, 32>;
 
 /// All messages that were ever sent to one actor, in the order of their first appearance.
 pub(crate) struct Arrivals {
@@ -72,18 +69,21 @@ impl Tables {
             return MessageList::from(&cell.inbox[..]);
         }
         let actor = self.locals.get(cell.local).actor;
-        let mut messages: MessageList = self.unpacked(actor, &cell.inbox).collect();
+        let mut messages = self.unpacked(actor, &cell.inbox);
         messages.sort_unstable();
         messages
     }
 
     /// Returns the numbers of the messages in a bit set of messages to `actor`.
-    fn unpacked<'m>(&'m self, actor: usize, words: &'m [u32]) -> impl Iterator<Item = u32> + 'm {
-        let messages = &self.arrivals[actor];
-        let in_word = move |(index, &word): (u32, &u32)| {
-            bits(word).map(move |bit| messages.message(index * u32::BITS + bit))
-        };
-        (0..).zip(words).flat_map(in_word)
+    fn unpacked(&self, actor: usize, words: &[u32]) -> MessageList {
+        let arrivals = &self.arrivals[actor];
+        let mut messages = MessageList::new();
+        for (index, &word) in (0..).zip(words) {
+            for bit in bits(word) {
+                messages.push(arrivals.message(index * u32::BITS + bit));
+            }
+        }
+        messages
     }
 
     /// Converts message numbers to the representation in [`Cell::inbox`].
@@ -118,14 +118,8 @@ impl Tables {
     /// Records that the message `envelope` is dropped while its receiver is in the state `local`.
     pub(crate) fn record_dropped(&self, local: u32, envelope: u32) {
         let ordinal = self.envelopes.get(envelope).ordinal;
-        let word = ordinal / u32::BITS;
-        let bit = 1 << (ordinal % u32::BITS);
         let dead = &self.locals.get(local).dead;
-        // The bit is usually set already, because most messages are dropped many times. Testing it first avoids a
-        // write, which would slow down the other threads that read this word.
-        if dead.bits(word) & bit == 0 {
-            dead.add(word, bit);
-        }
+        dead.add(ordinal / u32::BITS, 1 << (ordinal % u32::BITS));
     }
 
     /// Returns the numbers of the messages that were dropped while their receiver was in the state `local`.
@@ -137,17 +131,39 @@ impl Tables {
             0
         };
         let words: Vec<u32> = (0..count.div_ceil(u32::BITS))
-            .map(|word| receiver.dead.peek(word))
+            .map(|word| receiver.dead.bits(word))
             .collect();
-        self.unpacked(receiver.actor, &words).collect()
+        self.unpacked(receiver.actor, &words).into_vec()
     }
 
-    /// Sets a bit in `words` for each message of `bundle`, a group of messages to one actor. The result is a mask for
-    /// [`Machine::is_redundant`].
-    pub fn mask(&self, words: &mut Vec<u32>, bundle: u32) {
-        for &message in self.bundles.get(bundle) {
-            self.pack(words, message);
+    /// Adds the content hash of an inbox under each permutation to the `keys`.
+    fn add_inbox_keys(&self, inbox: &[u32], keys: &mut [u128]) {
+        if self.network == NetworkKind::Queues {
+            for (by, key) in keys.iter_mut().enumerate() {
+                *key = key.wrapping_add(self.inbox_key(inbox, by));
+            }
+            return;
         }
+
+        for &message in inbox {
+            for (key, of_message) in keys.iter_mut().zip(&self.envelopes.get(message).keys) {
+                *key = key.wrapping_add(*of_message);
+            }
+        }
+    }
+
+    /// Returns [`Sending::bits`](super::Sending::bits) for these `messages` to one actor.
+    pub fn bits_in_one_word(&self, messages: &[u32]) -> Option<(u32, u32)> {
+        let word = self.envelopes.get(*messages.first()?).ordinal / u32::BITS;
+        let mut bits = 0;
+        for &message in messages {
+            let ordinal = self.envelopes.get(message).ordinal;
+            if self.network != NetworkKind::Set || ordinal / u32::BITS != word {
+                return None;
+            }
+            bits |= 1 << (ordinal % u32::BITS);
+        }
+        Some((word, bits))
     }
 }
 
@@ -166,32 +182,30 @@ impl Machine<'_> {
     /// The key is the sum of the content hashes of the actor state and of each message, or in an ordered network of
     /// each queue.
     fn cell_of(&self, key: u128, local: u32, inbox: impl FnOnce() -> Box<[u32]>) -> u32 {
-        let make = |number| {
+        let make = || {
             let known = self.locals.get(local);
-            let inbox = inbox();
-            self.inbox_words
-                .fetch_add(inbox.len() as u64, Ordering::Relaxed);
-            let cell = Cell {
+            let mut cell = Cell {
                 fingerprint: fold(key, self.seed),
+                fingerprints: Box::default(),
                 row: OnceLock::new(),
                 replies: OnceLock::new(),
                 local,
                 crashed: known.crashed,
-                inbox,
+                inbox: inbox(),
             };
 
-            // With symmetry, the cell needs fingerprints under each permutation. Permutation 0 is the identity.
+            // With symmetry, the cell needs fingerprints under each permutation.
             if self.group.len() > 1 {
-                let messages = self.messages(&cell);
-                self.set_fingerprints(self.cell_fingerprints.make_all(number), |by| match by {
-                    0 => key,
-                    _ => known.keys[by].wrapping_add(self.inbox_key(&messages, by)),
-                });
+                let mut keys: SmallVec<u128, 24> = known.keys[..].into();
+                self.add_inbox_keys(&self.messages(&cell), &mut keys);
+                cell.fingerprints = self.fingerprints(|by| keys[by]);
             }
+            let bytes = size_of_val(&*cell.inbox) + size_of_val(&*cell.fingerprints);
+            self.cell_bytes.fetch_add(bytes, Ordering::Relaxed);
             cell
         };
 
-        self.cells.intern_at(key, make).0
+        self.cells.intern(key, make).0
     }
 
     /// Returns the number of the cell that results if the messages of `bundle` arrive in the inbox of cell `number`. A
@@ -269,7 +283,7 @@ impl Machine<'_> {
                 return number;
             }
             if self.network == NetworkKind::Set {
-                return self.cell_of_changed_actor(cell, next_local);
+                return self.cell_of_changed_actor(number, cell, next_local);
             }
         }
 
@@ -306,22 +320,22 @@ impl Machine<'_> {
 
     /// Returns the id of the cell with the actor state `local` and the messages of `cell`, except those that the actor
     /// will now ignore forever. Only for duplicating networks.
-    fn cell_of_changed_actor(&self, cell: &Cell, local: u32) -> u32 {
+    fn cell_of_changed_actor(&self, number: u32, cell: &Cell, local: u32) -> u32 {
         let actor = self.locals.get(local).actor;
-        let mut key = self.locals.key(local);
-        let mut inbox = SmallVec::<u32, 64>::new();
+        let of_inbox = self
+            .cells
+            .key(number)
+            .wrapping_sub(self.locals.key(cell.local));
+        let mut key = of_inbox.wrapping_add(self.locals.key(local));
+        let mut inbox: SmallVec<u32, 64> = cell.inbox[..].into();
 
-        for (index, &word) in (0..).zip(&cell.inbox) {
-            let kept = if word == 0 {
-                0
-            } else {
-                word & !self.dead(local, index, word)
-            };
-            for bit in bits(kept) {
+        for (index, word) in (0..).zip(inbox.iter_mut()).filter(|(_, word)| **word != 0) {
+            let dead = *word & self.dead(local, index, *word);
+            for bit in bits(dead) {
                 let message = self.arrivals[actor].message(index * u32::BITS + bit);
-                key = key.wrapping_add(self.envelopes.key(message));
+                key = key.wrapping_sub(self.envelopes.key(message));
             }
-            inbox.push(kept);
+            *word &= !dead;
         }
 
         // Trailing zeros are removed, so that equal inboxes have equal length.
@@ -331,18 +345,9 @@ impl Machine<'_> {
         self.cell_of(key, local, || inbox[..].into())
     }
 
-    /// Returns whether sending the messages in `mask` to `cell` changes nothing, because each is already in its inbox
-    /// or will be ignored forever by its actor.
-    #[cold]
-    pub fn is_redundant(&self, cell: &Cell, mask: &[u32]) -> bool {
-        (0..).zip(mask).all(|(index, &word)| {
-            let missing = word & !cell.inbox.get(index as usize).copied().unwrap_or(0);
-            missing == 0 || missing & !self.dead(cell.local, index, missing) == 0
-        })
-    }
-
     /// Returns word `index` of the bit set of messages that an actor in state `local` ignores forever. Only the bits in
-    /// `wanted` are reliable.
+    /// `wanted` are reliable. Every caller drops the dead messages that it has asked about, so the bit set is also the
+    /// record for the test of dropped messages.
     fn dead(&self, local: u32, index: u32, wanted: u32) -> u32 {
         if !self.removes_dead {
             return 0;
@@ -360,20 +365,19 @@ impl Machine<'_> {
                     found |= 1 << bit;
                 }
             }
-            receiver.dead.add(index, found);
+            if found != 0 {
+                receiver.dead.add(index, found);
+            }
             receiver.dead_known.add(index, unknown);
         }
         receiver.dead.bits(index)
     }
 
-    /// Returns whether a message to an actor in state `local` is dead. Every caller drops a dead message, so this
-    /// function also records it for the test of dropped messages.
+    /// Returns whether a message to an actor in state `local` is dead.
     fn is_dead(&self, local: u32, envelope: u32) -> bool {
-        let is_dead = self.removes_dead && self.code.is_dead(local, envelope);
-        if is_dead {
-            self.record_dropped(local, envelope);
-        }
-        is_dead
+        let ordinal = self.envelopes.get(envelope).ordinal;
+        let bit = 1 << (ordinal % u32::BITS);
+        self.dead(local, ordinal / u32::BITS, bit) & bit != 0
     }
 
     /// Returns `messages` without those that an actor in state `local` ignores, now and forever.

@@ -1,15 +1,18 @@
 //! Reactions: the result of one event at one actor state, with all parts replaced by their numbers. Each is computed
-//! once.
+//! once, when the search first reaches a state in which the event is possible.
 
+use std::sync::OnceLock;
 use std::sync::atomic::Ordering;
 
 use super::{Machine, Tables};
 use crate::compile::global::{Effect, actor_index};
 use crate::compile::inbox::NetworkKind;
-use crate::compile::local::Event;
+use crate::compile::local::{Event, Offered, Outcome};
 use crate::store::hash::{Domain, content_hash};
 
-/// The result of an event at an actor state.
+/// Everything that an event at an actor state causes, except the next actor state. Many actor states react alike, so
+/// there are few distinct reactions, and they stay in the processor's cache.
+#[derive(Hash)]
 pub(crate) struct Reaction {
     /// Id of the step's `Effect`: its change to the global state, such as history and budgets. 0 means no change.
     pub effect: u32,
@@ -20,67 +23,97 @@ pub(crate) struct Reaction {
     pub is_crash: bool,
     /// True if the actor's own state changes, and not only messages.
     pub changes_actor: bool,
-    /// Messages sent to other actors: index of the receiver, and id of the list of messages (bundle) that it gets.
-    pub sends: Box<[(u32, u32)]>,
+    /// Messages sent to other actors.
+    pub sends: Box<[Sending]>,
     pub event: Event,
     pub result: ReactionResult,
 }
 
+#[derive(Hash)]
 pub(crate) enum ReactionResult {
     /// No change. stateright does not count this as a step.
     NoOp,
     /// The actor's code panics.
     Panic(String),
-    /// The actor changes to the state with number `local`, and sends the messages `to_self` to itself.
-    Step { local: u32, to_self: Box<[u32]> },
+    /// The actor takes a step, and sends the messages `to_self` to itself.
+    Step { to_self: Box<[u32]> },
     /// A message is lost. The actor does not notice.
     Loss,
 }
 
+/// The messages of one step to one other actor.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+pub(crate) struct Sending {
+    /// Index of the receiver.
+    pub to: u32,
+    /// Id of the list of messages.
+    pub bundle: u32,
+    /// The same messages as bits of an inbox that is a bit set: the index of their word, and the bits in it. `None` if
+    /// inboxes are lists, or if the messages lie in several words.
+    pub bits: Option<(u32, u32)>,
+}
+
 /// The messages of one step, by where they go.
 pub(crate) struct Routed {
-    /// Index of each other actor that receives messages, and the id of its bundle.
-    pub to_others: Box<[(u32, u32)]>,
+    pub to_others: Box<[Sending]>,
     pub to_self: Box<[u32]>,
     /// Messages to actors that do not exist.
     pub undeliverable: Vec<u32>,
 }
 
-impl Machine<'_> {
-    /// Returns the id of the `Reaction` of an actor in state `local` to the message `envelope`.
-    pub(crate) fn on_arrival(&self, local: u32, envelope: u32) -> u32 {
+impl<'m> Machine<'m> {
+    /// Returns the outcome of the delivery of the message `envelope` to an actor in state `local`.
+    #[inline]
+    pub(crate) fn on_arrival(&self, local: u32, envelope: u32) -> Outcome {
         let known = &self.locals.get(local).on_arrival;
         let ordinal = self.envelopes.get(envelope).ordinal;
-        if let Some(number) = known.get(ordinal) {
-            return number;
-        }
-
-        let number = self.keep(self.code.react(local, Event::Deliver(envelope)));
-        known.set(ordinal, number)
+        let number = known.get(ordinal).unwrap_or_else(|| {
+            let outcome = self.outcome(local, Event::Deliver(envelope));
+            let number = self.outcome_count.fetch_add(1, Ordering::Relaxed);
+            let _ = self.outcomes.make(number).set(outcome);
+            known.set(ordinal, number)
+        });
+        *self.outcomes.get(number).get().expect("an assigned number")
     }
 
-    /// Returns the numbers of the reactions to all events without a message in this actor state: timeouts, crashes,
-    /// recovery and random choices.
-    pub(crate) fn on_internal(&self, local: u32) -> &[u32] {
-        let known = self.locals.get(local);
-        known.on_internal.get_or_init(|| {
-            let events = self.code.events(local).into_iter();
-            events
-                .map(|event| self.keep(self.code.react(local, event)))
-                .collect()
+    /// Returns all events without a message in this actor state: timeouts, crashes, recovery and random choices.
+    pub(crate) fn offered(&self, local: u32) -> &'m [Offered] {
+        self.tables.locals.get(local).offered.get_or_init(|| {
+            let offer = |(event, cause)| Offered {
+                event,
+                cause,
+                outcome: OnceLock::new(),
+            };
+            self.code.events(local).into_iter().map(offer).collect()
         })
     }
 
-    /// Returns the number of the reaction to the loss of a message. It is the same for every state `local` of the
-    /// receiver.
-    pub(crate) fn on_loss(&self, local: u32, envelope: u32) -> u32 {
-        *self.envelopes.get(envelope).on_loss.get_or_init(|| {
-            let reaction = self.code.react(local, Event::Drop(envelope));
-            self.keep(Reaction {
+    /// Returns the outcome of an event that is `offered` in the actor state `local`.
+    pub(crate) fn on_offered(&self, local: u32, offered: &Offered) -> Outcome {
+        *offered
+            .outcome
+            .get_or_init(|| self.outcome(local, offered.event))
+    }
+
+    /// Returns the outcome of the loss of a message. Its reaction is the same for every state `local` of the receiver.
+    pub(crate) fn on_loss(&self, local: u32, envelope: u32) -> Outcome {
+        let reaction = *self.envelopes.get(envelope).on_loss.get_or_init(|| {
+            let (reaction, _) = self.code.react(local, Event::Drop(envelope));
+            self.reaction_number(Reaction {
                 result: ReactionResult::Loss,
                 ..reaction
             })
-        })
+        });
+        Outcome { reaction, local }
+    }
+
+    /// Runs the actor's code for an event.
+    fn outcome(&self, local: u32, event: Event) -> Outcome {
+        let (reaction, local) = self.code.react(local, event);
+        Outcome {
+            reaction: self.reaction_number(reaction),
+            local,
+        }
     }
 }
 
@@ -88,17 +121,13 @@ impl Tables {
     /// Returns the reaction with this number.
     #[inline]
     pub fn reaction(&self, number: u32) -> &Reaction {
-        self.reactions
-            .get(number)
-            .get()
-            .expect("an assigned number")
+        self.reactions.get(number)
     }
 
-    /// Stores a reaction, and returns its number.
-    fn keep(&self, reaction: Reaction) -> u32 {
-        let number = self.reaction_count.fetch_add(1, Ordering::Relaxed);
-        let _ = self.reactions.make(number).set(reaction);
-        number
+    /// Returns the number of a reaction. Stores the reaction if it is new.
+    fn reaction_number(&self, reaction: Reaction) -> u32 {
+        let key = content_hash(Domain::Reaction, &reaction);
+        self.reactions.intern(key, || reaction).0
     }
 
     /// Groups the messages of the actor `sender` by receiver.
@@ -118,13 +147,16 @@ impl Tables {
             }
         }
 
-        let intern = |(actor, bundle): (usize, Vec<u32>)| {
+        let sending = |(actor, bundle): (usize, Vec<u32>)| {
             let key = content_hash(Domain::Bundle, &bundle);
-            let (number, _) = self.bundles.intern(key, || bundle.into());
-            (u32::try_from(actor).expect("at most 15 actors"), number)
+            Sending {
+                to: u32::try_from(actor).expect("at most 15 actors"),
+                bits: self.bits_in_one_word(&bundle),
+                bundle: self.bundles.intern(key, || bundle.into()).0,
+            }
         };
         Routed {
-            to_others: bundles.into_iter().map(intern).collect(),
+            to_others: bundles.into_iter().map(sending).collect(),
             to_self: to_self.into(),
             undeliverable,
         }

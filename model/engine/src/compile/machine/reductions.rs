@@ -2,8 +2,9 @@
 
 use smallvec::SmallVec;
 
-use super::reaction::{Reaction, ReactionResult};
+use super::reaction::{Reaction, ReactionResult, Sending};
 use super::{Cell, Machine};
+use crate::compile::inbox::MessageList;
 use crate::compile::local::Event;
 use crate::store::hash::{Domain, content_hash};
 
@@ -11,17 +12,15 @@ use crate::store::hash::{Domain, content_hash};
 const REPLY_ROUNDS_MAX: u32 = 1000;
 
 impl<'m> Machine<'m> {
-    /// Returns whether this reaction of an actor in state `local` happens at once: it is a delivery that only sends
-    /// messages to others.
-    pub(crate) fn happens_at_once(self, local: u32, reaction: &Reaction) -> bool {
+    /// Returns whether a reaction happens at once: it is a delivery that only sends messages to others.
+    pub(crate) fn happens_at_once(self, reaction: &Reaction) -> bool {
         let stays =
-            matches!(&reaction.result, ReactionResult::Step { to_self, .. } if to_self.is_empty());
+            matches!(&reaction.result, ReactionResult::Step { to_self } if to_self.is_empty());
         self.reductions.replies_at_once
             && matches!(reaction.event, Event::Deliver(_))
             && stays
             && !reaction.changes_actor
             && reaction.effect == 0
-            && reaction.findings == self.locals.get(local).findings
     }
 
     /// Returns the reactions to the messages of `cell` that happen at once.
@@ -31,19 +30,22 @@ impl<'m> Machine<'m> {
     ) -> impl Iterator<Item = &'m Reaction> + use<'m> {
         let local = cell.local;
         let messages = self.messages(cell).into_iter();
-        let reactions =
-            messages.map(move |envelope| self.tables.reaction(self.on_arrival(local, envelope)));
-        reactions.filter(move |reaction| self.happens_at_once(local, reaction))
+        let reactions = messages.map(move |envelope| {
+            self.tables
+                .reaction(self.on_arrival(local, envelope).reaction)
+        });
+        reactions.filter(move |reaction| self.happens_at_once(reaction))
     }
 
-    /// Returns all that the actor of a cell sends at once: the index of each receiver, and the id of its bundle.
-    fn replies_of(self, cell: u32) -> &'m [(u32, u32)] {
+    /// Returns all that the actor of a cell sends at once.
+    #[inline]
+    fn replies_of(self, cell: u32) -> &'m [Sending] {
         let cell = self.tables.cells.get(cell);
         let number = *cell.replies.get_or_init(|| {
-            let mut sent: Vec<u32> = Vec::new();
+            let mut sent = MessageList::new();
             for reaction in self.reactions_at_once(cell) {
-                for &(_, bundle) in &reaction.sends {
-                    sent.extend_from_slice(self.bundles.get(bundle));
+                for sending in &reaction.sends {
+                    sent.extend(&self.bundles.get(sending.bundle)[..]);
                 }
             }
             sent.sort_unstable();
@@ -90,7 +92,7 @@ impl<'m> Machine<'m> {
             // Remove the lowest actor from the set, and send its replies.
             let actor = changed.trailing_zeros() as usize;
             changed &= changed - 1;
-            for &(to, bundle) in self.replies_of(state[actor]) {
+            for &Sending { to, bundle, .. } in self.replies_of(state[actor]) {
                 let cell = add(state[to as usize], bundle);
                 changed |= u32::from(cell != state[to as usize]) << to;
                 state[to as usize] = cell;

@@ -1,38 +1,31 @@
 //! Rows: the steps that an actor can take from a cell (its state and its incoming messages). A row is computed once,
 //! and read for every state that contains the cell.
+//!
+//! A row has only the steps that the budgets afford, so the actor's code never runs for an event that no state allows.
+//! Most states have used up their budgets, and most cells need only one row.
 
-use std::collections::BTreeMap;
+use std::sync::OnceLock;
 use std::sync::atomic::Ordering;
+
+use smallvec::SmallVec;
 
 use super::reaction::{Reaction, ReactionResult};
 use super::{Cell, Machine};
+use crate::compile::causes::Causes;
 use crate::compile::global::Effect;
-use crate::compile::inbox::NetworkKind;
+use crate::compile::local::Outcome;
 use crate::store::hash::{Domain, content_hash};
 
-/// All steps that one actor can take from a `Cell`: its state and its incoming messages.
+/// All steps that one actor can take from a `Cell`, while the budgets afford certain causes.
 pub(crate) struct Row {
-    /// Steps that lead to another state. Those that only send messages come last.
+    /// Steps that can lead to another state.
     pub steps: Box<[Successor]>,
     /// Id of the [`Summary`], which counts the actions of this row for the statistics.
     pub summary: u32,
-    /// True if the summary depends on the global state, or contains a panic. Its visits are then counted for each
-    /// global state separately.
-    pub is_special: bool,
-    /// Index in `steps` of the first step that only sends messages. These steps can be skipped if all their messages
-    /// are already in flight.
-    pub send_only_from: u32,
-    /// Number of the entry in [`Tables::send_only`](super::Tables::send_only) that contains all messages of
-    /// the steps that only send messages. 0 if there are no such steps.
-    pub send_only: u32,
-}
-
-/// Messages to one actor, from all steps in a row that only send messages.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(crate) struct SendOnly {
-    pub to: u32,
-    /// Bit mask for [`Machine::is_redundant`].
-    pub mask: Box<[u32]>,
+    /// Id of the affordable causes for which this row was made.
+    affordable: u32,
+    /// Row of the same cell for other affordable causes.
+    next: OnceLock<Box<Row>>,
 }
 
 /// An entry of a [`Row`]: the cell that follows when the actor takes one step.
@@ -53,24 +46,16 @@ impl Successor {
     const COMPLEX: u32 = 1 << Successor::FLAGS_AT;
     /// Flag of a step that changes the actor's own state, and not only messages.
     const CHANGES_ACTOR: u32 = 2 << Successor::FLAGS_AT;
+    /// Flag of a step that does nothing but send messages.
+    const ONLY_SENDS: u32 = 4 << Successor::FLAGS_AT;
 
-    fn new(delta: u64, cell: u32, number: u32, reaction: &Reaction) -> Successor {
-        assert!(number < Successor::COMPLEX, "too many reactions");
-        let is_complex = !reaction.sends.is_empty()
-            || reaction.effect != 0
-            || reaction.findings != 0
-            || reaction.is_crash;
-        let complex = if is_complex { Successor::COMPLEX } else { 0 };
-        let changes = if reaction.changes_actor {
-            Successor::CHANGES_ACTOR
-        } else {
-            0
-        };
-        Successor {
-            delta,
-            cell,
-            reaction: number | complex | changes,
-        }
+    /// Returns the flags of a step with this `reaction`, which `keeps_cell` or not.
+    fn flags(reaction: &Reaction, keeps_cell: bool) -> u32 {
+        let is_local = reaction.effect == 0 && reaction.findings == 0 && !reaction.is_crash;
+        let flag = |is_set: bool, bit: u32| if is_set { bit } else { 0 };
+        flag(!is_local || !reaction.sends.is_empty(), Successor::COMPLEX)
+            | flag(reaction.changes_actor, Successor::CHANGES_ACTOR)
+            | flag(is_local && keeps_cell, Successor::ONLY_SENDS)
     }
 
     /// Returns the id of the step's `Reaction`, without the flags.
@@ -85,30 +70,30 @@ impl Successor {
     pub fn changes_actor(self) -> bool {
         self.reaction & Successor::CHANGES_ACTOR != 0
     }
+
+    pub fn only_sends(self) -> bool {
+        self.reaction & Successor::ONLY_SENDS != 0
+    }
 }
 
-/// Counts of the actions that are possible in a cell (an actor's state and inbox). They are added to the statistics for
-/// every state that contains the cell. Many cells share one summary.
+/// Counts of the actions that are possible in a row. They are added to the statistics for every state that uses the row.
+/// Many rows share one summary.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct Summary {
-    /// Kind and number of the steps without an effect on the global state. They are enabled in every state that
-    /// contains the cell.
-    pub unconditional: Vec<(u8, u32)>,
-    /// Number of unconditional steps that change nothing. They are not in the row.
-    pub self_loops: u32,
-    /// Actions that the actor ignores, and that are therefore not steps.
-    pub no_ops: Vec<NoOps>,
-    /// Ids of reactions in which the actor's code panics: at most one for each budget (cause).
-    pub panics: Vec<u32>,
+    /// Number of steps of each kind.
+    pub taken: KindCounts,
+    /// Number of actions of each kind that the actor ignores, and that are therefore not steps.
+    pub no_ops: KindCounts,
+    /// Number of steps that are not in the row, because they change nothing, or have the same result as another one.
+    pub omitted: u32,
+    /// Id of the first reaction in which the actor's code panics.
+    pub panic: Option<u32>,
+    /// Causes of all events of the cell, also of those that are not affordable.
+    causes: Causes,
 }
 
-/// The number of ignored actions of one kind that use one budget (cause).
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(crate) struct NoOps {
-    pub kind: u8,
-    pub cause: Option<u8>,
-    pub count: u32,
-}
+/// Kinds of action in their order, each with a number above 0.
+type KindCounts = SmallVec<(u8, u32), 4>;
 
 /// A step in which the network loses a message to an actor that does not exist.
 pub(crate) struct Loss {
@@ -119,171 +104,89 @@ pub(crate) struct Loss {
     pub kind: u8,
 }
 
+/// A row that is being computed.
+struct Draft<'m> {
+    machine: Machine<'m>,
+    /// Id of the cell.
+    number: u32,
+    cell: &'m Cell,
+    affordable: &'m Causes,
+    steps: SmallVec<Successor, 32>,
+    summary: Summary,
+}
+
 impl<'m> Machine<'m> {
-    /// Returns all steps that an actor can take from `cell`: its state and its incoming messages.
-    pub fn row(self, cell: u32) -> &'m Row {
-        self.row_of(cell, self.tables.cells.get(cell))
+    /// Returns all steps that an `actor` can take in a `state`.
+    pub fn row_in(self, state: &[u32], actor: usize) -> &'m Row {
+        self.row(
+            state[actor],
+            self.globals.get(state[self.actors]).affordable,
+        )
     }
 
-    /// Returns all steps from `cell`, like `row`, for a caller that already has the cell and its id `number`.
+    /// Returns all steps from the cell with this `number` while the causes with the id `affordable` are possible.
     #[inline]
-    pub(crate) fn row_of(self, number: u32, cell: &'m Cell) -> &'m Row {
-        cell.row.get_or_init(|| self.make_row(number, cell))
+    pub fn row(self, number: u32, affordable: u32) -> &'m Row {
+        let cell = self.tables.cells.get(number);
+        let make = || self.make_row(number, cell, affordable);
+
+        let mut row = cell.row.get_or_init(make);
+        while !self.fits(row, affordable) {
+            row = row.next.get_or_init(|| Box::new(make()));
+        }
+        row
     }
 
-    /// Computes the row of `cell`, whose id is `number`: all steps that the actor can take with this state and this
-    /// inbox, and a summary that counts its actions for the statistics.
-    fn make_row(&self, number: u32, cell: &Cell) -> Row {
-        let mut steps = Vec::new();
-        let mut send_only_steps = Vec::new();
-        let mut summary = Summary::default();
+    /// Returns whether `row` has exactly the events of its cell that are `affordable`.
+    fn fits(self, row: &Row, affordable: u32) -> bool {
+        let of_cell = |id| {
+            let causes = &self.summaries.get(row.summary).causes;
+            causes.common(self.cause_sets.get(id))
+        };
+        row.affordable == affordable || of_cell(row.affordable) == of_cell(affordable)
+    }
 
-        // Turn a reaction into a step. In a duplicating network, a step may do nothing but send messages: it keeps its
-        // cell, has no effect on the global state, and violates or reaches no property (no findings). Such steps are
-        // collected separately.
-        let mut add = |reaction_id: u32| {
-            let Some(step) = self.step(number, cell, reaction_id, &mut summary) else {
-                return;
-            };
-            let reaction = self.reaction(reaction_id);
-            let only_sends = self.network == NetworkKind::Set
-                && step.cell == number
-                && reaction.effect == 0
-                && reaction.findings == 0;
-            if only_sends {
-                send_only_steps.push(step);
-            } else {
-                steps.push(step);
-            }
+    /// Computes a row of `cell`, whose id is `number`.
+    fn make_row(self, number: u32, cell: &'m Cell, affordable: u32) -> Row {
+        let mut draft = Draft {
+            machine: self,
+            number,
+            cell,
+            affordable: self.tables.cause_sets.get(affordable),
+            steps: SmallVec::new(),
+            summary: Summary::default(),
         };
 
         // Each message that can arrive next is delivered, or lost if the network is lossy. The actor's own events, such
         // as timeouts and crashes, follow.
-        for envelope in self
-            .network
-            .heads(&self.messages(cell), |message| self.flow(message))
-        {
+        let mut messages = self.messages(cell);
+        self.network
+            .keep_heads(&mut messages, |message| self.flow(message));
+        for &message in &messages {
+            let known = self.envelopes.get(message);
             if self.lossy {
-                add(self.on_loss(cell.local, envelope));
+                draft.add(known.cause_of_loss, || self.on_loss(cell.local, message));
             }
-            add(self.on_arrival(cell.local, envelope));
+            draft.add(known.cause_of_delivery, || {
+                self.on_arrival(cell.local, message)
+            });
         }
-        for &reaction in self.on_internal(cell.local) {
-            add(reaction);
+        for offered in self.offered(cell.local) {
+            draft.add(offered.cause, || self.on_offered(cell.local, offered));
         }
 
-        // The steps that only send come last, so that the search can skip them all at once.
-        let send_only_from = u32::try_from(steps.len()).expect("a row that fits");
-        let send_only = if send_only_steps.is_empty() {
-            0
-        } else {
-            self.send_only_of(&send_only_steps)
-        };
-        steps.extend(send_only_steps);
-        self.step_count
-            .fetch_add(steps.len() as u64, Ordering::Relaxed);
-
-        // Sorting lets all cells with the same counts share one summary. A summary is *special* if the search must also
-        // read the global state to use it: it has a panic, or an ignored action (no-op) that needs a budget (`cause`).
-        summary.unconditional.sort_unstable();
-        summary.no_ops.sort_unstable();
-        let depends_on_budgets = summary.no_ops.iter().any(|no_ops| no_ops.cause.is_some());
-        let is_special = depends_on_budgets || !summary.panics.is_empty();
+        let Draft { steps, summary, .. } = draft;
+        self.cell_bytes.fetch_add(
+            size_of::<Row>() + size_of_val(&steps[..]),
+            Ordering::Relaxed,
+        );
         let key = content_hash(Domain::Summary, &summary);
-        let (summary_id, _) = self.summaries.intern(key, || summary);
-
         Row {
-            steps: steps.into(),
-            summary: summary_id,
-            is_special,
-            send_only_from,
-            send_only,
+            steps: steps[..].into(),
+            summary: self.summaries.intern(key, || summary).0,
+            affordable,
+            next: OnceLock::new(),
         }
-    }
-
-    /// Collects the messages that these steps send, by receiver. Returns the number of the collection.
-    fn send_only_of(&self, steps: &[Successor]) -> u32 {
-        let mut masks: BTreeMap<u32, Vec<u32>> = BTreeMap::new();
-        for step in steps {
-            for &(to, bundle) in &self.reaction(step.reaction()).sends {
-                self.mask(masks.entry(to).or_default(), bundle);
-            }
-        }
-
-        let send_only: Box<[SendOnly]> = masks
-            .into_iter()
-            .map(|(to, mask)| SendOnly {
-                to,
-                mask: mask.into(),
-            })
-            .collect();
-        self.send_only
-            .intern(content_hash(Domain::Summary, &send_only), || send_only)
-            .0
-    }
-
-    /// Returns the step that a reaction gives in `cell`, whose id is `number`. A *reaction* is the stored result of
-    /// running the actor's code for one event. Returns `None` if the search has no step to take, because the reaction
-    /// changes nothing or panics. Adds the reaction to `summary`, the cell's counts for the statistics.
-    fn step(
-        &self,
-        number: u32,
-        cell: &Cell,
-        reaction_id: u32,
-        summary: &mut Summary,
-    ) -> Option<Successor> {
-        let reaction = self.reaction(reaction_id);
-        let (next_local, to_self): (u32, &[u32]) = match &reaction.result {
-            ReactionResult::Step { local, to_self } => (*local, &to_self[..]),
-            ReactionResult::Loss => (cell.local, &[]),
-            // The other results are no steps, and only appear in the summary.
-            ReactionResult::NoOp => {
-                summary.count_no_op(reaction);
-                return None;
-            }
-            ReactionResult::Panic(_) => {
-                // A panic can only happen while the budget that its event uses (its cause) lasts. So one panic for each
-                // budget is enough to tell whether a state has any.
-                let has_same_cause = |other: &u32| self.reaction(*other).cause == reaction.cause;
-                if !summary.panics.iter().any(has_same_cause) {
-                    summary.panics.push(reaction_id);
-                }
-                return None;
-            }
-        };
-        let next = self.next_cell(number, cell, reaction.event, next_local, to_self);
-
-        // Effect 0 leaves the global part of the state, such as the budgets, unchanged. Such a step is possible in
-        // every state that contains the cell, so the summary counts it. The search counts other steps state by state.
-        if reaction.effect == 0 {
-            summary.count_unconditional(reaction.kind);
-            // A step that leads back to the same state is only counted. That includes a delivery that only causes
-            // replies, if a reduction has already sent these replies together with the message (`happens_at_once`).
-            if next == number
-                && (reaction.sends.is_empty() || self.happens_at_once(cell.local, reaction))
-            {
-                summary.self_loops += 1;
-                return None;
-            }
-        }
-
-        // A state's fingerprint is a sum over its parts, so the search can update it by adding the difference between
-        // the two cells.
-        let delta = self
-            .cells
-            .get(next)
-            .fingerprint
-            .wrapping_sub(cell.fingerprint);
-        Some(Successor::new(delta, next, reaction_id, reaction))
-    }
-
-    /// Returns the first reaction in which the actor's code panics and for which this global state has budget left.
-    pub fn panic(&self, summary: u32, global: u32) -> Option<u32> {
-        let panics = &self.summaries.get(summary).panics;
-        panics
-            .iter()
-            .copied()
-            .find(|reaction| self.code.affords(global, self.reaction(*reaction).cause))
     }
 
     /// Returns the steps that lose a message to an actor that does not exist.
@@ -292,49 +195,91 @@ impl<'m> Machine<'m> {
             return Vec::new();
         }
 
+        let global = self.globals.get(global);
+        let affordable = self.cause_sets.get(global.affordable);
         let loss = |envelope| {
-            let (cause, kind) = self.code.loss(envelope);
-            let effect = self.effect_number(Effect {
-                cause,
-                lost: Some(envelope),
-                ..Effect::default()
-            });
-            Loss {
+            let cause = self.envelopes.get(envelope).cause_of_loss;
+            affordable.allow(cause).then(|| Loss {
                 envelope,
-                effect,
-                kind,
-            }
+                effect: self.effect_number(Effect {
+                    cause: cause.map(usize::from),
+                    lost: Some(envelope),
+                    ..Effect::default()
+                }),
+                kind: self.code.kind_of_loss(envelope),
+            })
         };
-        let undeliverable = &self.globals.get(global).undeliverable;
-        let heads = self
-            .network
-            .heads(undeliverable, |message| self.flow(message));
-        heads.into_iter().map(loss).collect()
+        let mut messages = global.undeliverable[..].into();
+        self.network
+            .keep_heads(&mut messages, |message| self.flow(message));
+        messages.into_iter().filter_map(loss).collect()
     }
 }
 
-impl Summary {
-    fn count_no_op(&mut self, reaction: &Reaction) {
-        let Reaction { kind, cause, .. } = *reaction;
-        let mut known = self.no_ops.iter_mut();
-        match known.find(|no_ops| no_ops.kind == kind && no_ops.cause == cause) {
-            Some(no_ops) => no_ops.count += 1,
-            None => self.no_ops.push(NoOps {
-                kind,
-                cause,
-                count: 1,
-            }),
+impl Draft<'_> {
+    /// Adds an event with this `cause`, if that is affordable. Only then is its `outcome` computed.
+    fn add(&mut self, cause: Option<u8>, outcome: impl FnOnce() -> Outcome) {
+        if let Some(cause) = cause {
+            self.summary.causes.insert(cause);
+        }
+        if self.affordable.allow(cause) {
+            self.add_outcome(outcome());
         }
     }
 
-    fn count_unconditional(&mut self, kind: u8) {
-        match self
-            .unconditional
-            .iter_mut()
-            .find(|(other, _)| *other == kind)
-        {
-            Some((_, count)) => *count += 1,
-            None => self.unconditional.push((kind, 1)),
+    /// Counts an outcome in the summary, and adds its step if the search must take it.
+    fn add_outcome(&mut self, outcome: Outcome) {
+        let machine = self.machine;
+        let reaction = machine.reaction(outcome.reaction);
+        let to_self = match &reaction.result {
+            ReactionResult::Step { to_self } => &to_self[..],
+            ReactionResult::Loss => &[],
+            ReactionResult::NoOp => return count(&mut self.summary.no_ops, reaction.kind),
+            ReactionResult::Panic(_) => {
+                self.summary.panic.get_or_insert(outcome.reaction);
+                return;
+            }
+        };
+        count(&mut self.summary.taken, reaction.kind);
+
+        // A state's fingerprint is a sum over its parts, so the search can update it by adding the difference between
+        // the two cells.
+        assert!(outcome.reaction < Successor::COMPLEX, "too many reactions");
+        let event = reaction.event;
+        let next = machine.next_cell(self.number, self.cell, event, outcome.local, to_self);
+        let fingerprint = machine.cells.get(next).fingerprint;
+        let step = Successor {
+            delta: fingerprint.wrapping_sub(self.cell.fingerprint),
+            cell: next,
+            reaction: outcome.reaction | Successor::flags(reaction, next == self.number),
+        };
+
+        if step.only_sends() && self.sends_nothing_new(reaction) {
+            self.summary.omitted += 1;
+        } else {
+            self.steps.push(step);
         }
+    }
+
+    /// Returns whether a step that only sends can be left out: it has no message, a reduction has already sent its
+    /// messages, or an earlier step of the row sends the same ones.
+    fn sends_nothing_new(&self, reaction: &Reaction) -> bool {
+        let machine = self.machine;
+        let sends_the_same = |other: &Successor| {
+            other.only_sends() && machine.reaction(other.reaction()).sends == reaction.sends
+        };
+
+        // A step that leaves the model's boundary is not counted, so each step must be tried if there is a boundary.
+        reaction.sends.is_empty()
+            || machine.happens_at_once(reaction)
+            || (!machine.has_boundary && self.steps.iter().any(sends_the_same))
+    }
+}
+
+/// Counts one action of this `kind`. The order of the kinds lets all rows with the same counts share one summary.
+fn count(counts: &mut KindCounts, kind: u8) {
+    match counts.binary_search_by_key(&kind, |(other, _)| *other) {
+        Ok(position) => counts[position].1 += 1,
+        Err(position) => counts.insert(position, (kind, 1)),
     }
 }

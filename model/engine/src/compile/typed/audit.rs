@@ -1,9 +1,8 @@
 //! Checks of what the engine assumes about a model.
 //!
 //! The tables are only correct if actors are deterministic, if hashes agree with equality, and if the declared
-//! symmetries are real. This module tests these assumptions whenever something new is computed. That happens rarely
-//! compared to its use, so the tests cost no measurable time. They are samples of what was explored, not proofs. If
-//! one fails, the exploration ends with an error.
+//! symmetries are real. This module tests these assumptions on a [sample](crate::AuditSample) of what is computed, so it
+//! proves nothing. If a test fails, the exploration ends with an error.
 //!
 //! # Caveats
 //!
@@ -12,14 +11,15 @@
 //! - Properties of whole states are not tested against the symmetries, and neither are those of steps.
 
 use std::fmt::Debug;
-use std::sync::atomic::Ordering;
+use std::hash::BuildHasher;
 
+use foldhash::quality::FixedState;
 use stateright::actor::{Envelope, Id};
 
 use super::TypedModel;
 use crate::api::error::Error;
 use crate::api::symmetry::Permutation;
-use crate::api::system::{Msg, State, System};
+use crate::api::system::{Action, Msg, State, System};
 use crate::compile::fingerprint::OrbitFingerprints;
 use crate::compile::global::Effect;
 use crate::compile::inbox::{NetworkKind, borrowed};
@@ -30,41 +30,59 @@ use crate::sort::sort_short;
 use crate::store::hash::{Domain, content_hash};
 use raftlab_common::random::mix;
 
-/// Number of reactions that are all tested against the symmetries. Of later ones, only one in [`SAMPLE_EVERY`] is
-/// tested. Histories are tested until there are more global states than this.
-const FULL_AUDIT_MAX: u32 = 10_000;
-const SAMPLE_EVERY: u64 = 64;
-/// Number of results of properties that read several actors, which are all tested against the symmetries. Of later ones,
-/// only one in [`GROUP_SAMPLE_EVERY`] is tested.
-const FULL_GROUP_AUDIT_MAX: u32 = 1_000;
-const GROUP_SAMPLE_EVERY: u64 = 1_024;
+/// Number of global states up to which histories are tested against the symmetries.
+const HISTORIES_MAX: u32 = 10_000;
 /// Number of latest actor states that a new one is compared with, to find equal states with different hashes.
 const HASH_SAMPLE: u32 = 16;
+
+/// The subject of a test, by which the sample sorts it.
+#[derive(Hash)]
+enum Subject {
+    /// A step: the sorts of its action before and after it, and the number of messages that it sends. A step without a
+    /// result has only the first.
+    Step(u64, Option<(u64, usize)>),
+    /// The properties of this many actors together.
+    Properties(usize),
+    /// The hash of a new actor state.
+    Hash,
+}
 
 /// Result of running an actor's code for an event, or the message of its panic.
 pub(crate) type Answer<S> = Result<Option<Transition<S>>, String>;
 
 impl<S: System + ?Sized> TypedModel<'_, S> {
-    /// Tests that the actor's code is deterministic: a second run must give `answer` again. With symmetry, also tests
-    /// for a sample of events that a renamed actor reacts in the same way.
-    pub fn audit(&self, number: u32, event: Event, answer: &Answer<S>) {
+    /// Tests for a sample of steps that the actor's code is deterministic: a second run must give `answer` again. With
+    /// symmetry, also tests that a renamed actor reacts in the same way.
+    pub fn audit(&self, number: u32, event: Event, action: &Action<S>, answer: &Answer<S>) {
         let local = self.local(number);
+        let sort = |local: &Local<S>| self.system.sort(&local.state, action);
+        let transition = answer.as_ref().ok().and_then(Option::as_ref);
+        let result = transition.map(|(after, sent)| (sort(after), sent.len()));
+        let sample = self.sample(number, event);
+        if !self.is_audited(&Subject::Step(sort(local), result), sample) {
+            return;
+        }
+
         let repeated = self.answer(local, event, self.envelope_of(event));
         if !self.is_same(&repeated, answer) {
             self.tables.record_error(Error::NotDeterministic {
-                action: format!("{:?}", self.action(number, event)),
+                action: format!("{action:?}"),
                 state: format!("{:?}", local.state),
                 results: [answer, &repeated].map(answer_text),
             });
         }
 
         if self.tables.group.len() > 1 {
-            let sample = self.sample(number, event);
-            let is_early = self.tables.reaction_count.load(Ordering::Relaxed) < FULL_AUDIT_MAX;
-            if is_early || sample.is_multiple_of(SAMPLE_EVERY) {
-                self.audit_symmetry(number, event, answer, self.permutation(sample));
-            }
+            self.audit_symmetry(number, event, answer, self.permutation(sample));
         }
+    }
+
+    /// Returns whether the sample includes a test of this `subject`, whose contents have the hash `sample`.
+    fn is_audited(&self, subject: &Subject, sample: u64) -> bool {
+        // A search without symmetry tests less, so it must not use up the sample of the others.
+        let has_symmetry = self.tables.group.len() > 1;
+        let sort = FixedState::default().hash_one((subject, has_symmetry));
+        self.audits.includes(sort, sample)
     }
 
     /// Runs an actor's code for an event, and catches its panic.
@@ -77,8 +95,7 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
         catch(|| local.react(self.system, event, envelope))
     }
 
-    /// Returns a pseudo-random number that depends only on the contents of the actor state and the event, so that every
-    /// exploration tests the same sample.
+    /// Returns a pseudo-random number that depends only on the contents of the actor state and the event.
     #[expect(
         clippy::cast_possible_truncation,
         reason = "any 64 bits of a hash are a hash"
@@ -150,15 +167,12 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
             return;
         }
 
-        // The first calls are all tested. Of the later calls, a hash of the actor states selects a sample.
         let sample = numbers
             .iter()
             .fold(0, |hash, &number| mix(hash ^ self.short_key(number)));
-        let is_early = self.audited_groups.load(Ordering::Relaxed) < FULL_GROUP_AUDIT_MAX;
-        if !is_early && !sample.is_multiple_of(GROUP_SAMPLE_EVERY) {
+        if !self.is_audited(&Subject::Properties(numbers.len()), sample) {
             return;
         }
-        self.audited_groups.fetch_add(1, Ordering::Relaxed);
 
         let by = self.permutation(sample);
         let locals: Vec<_> = numbers.iter().map(|&number| self.local(number)).collect();
@@ -280,7 +294,7 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
     pub fn audit_history(&self, history: &S::History, effect: &Effect) {
         // If the symmetry group has only the identity, there is no renaming to test. Otherwise the test is limited to
         // the start of the search, because it copies and renames the history several times for each message.
-        if self.tables.group.len() == 1 || self.tables.globals.len() > FULL_AUDIT_MAX {
+        if self.tables.group.len() == 1 || self.tables.globals.len() > HISTORIES_MAX {
             return;
         }
 
@@ -338,23 +352,14 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
         // A known state only has to equal the stored one. The comparison with other states, further below, was made
         // when the state was new.
         if let Some(same) = same {
-            if *stored.state != *same.state {
-                let error =
-                    Error::HashLoses(format!("{:?}", stored.state), format!("{:?}", same.state));
-                self.tables.record_error(error);
-            } else if *stored != *same {
-                let error = Error::PartHashLoses(
-                    "timer, choice or storage",
-                    format!("{stored:?}"),
-                    format!("{same:?}"),
-                );
-                self.tables.record_error(error);
-            }
-            return;
+            return self.check_same_hash(stored, same);
         }
 
-        // The hash is new, so no other state may equal this one. Comparing with all states would be too slow, so the
-        // sample has the latest actor states, and two older ones.
+        // The hash is new, so no other state may equal this one. Comparing with all states would be too slow, so a
+        // sample of the new ones is compared with the latest actor states, and with two older ones.
+        if !self.is_audited(&Subject::Hash, mix(self.short_key(number))) {
+            return;
+        }
         let before = number.saturating_sub(1);
         let sample = (number.saturating_sub(HASH_SAMPLE)..number).chain([before / 2, before / 3]);
         for other in sample.filter(|&other| other < number) {
@@ -364,6 +369,21 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
                     .record_error(Error::HashAdds(format!("{:?}", stored.state)));
             }
         }
+    }
+
+    /// Tests that two actor states with the same hash are equal.
+    pub fn check_same_hash(&self, first: &Local<S>, second: &Local<S>) {
+        if first == second {
+            return;
+        }
+
+        let error = if first.state == second.state {
+            let part = "timer, choice or storage";
+            Error::PartHashLoses(part, format!("{first:?}"), format!("{second:?}"))
+        } else {
+            Error::HashLoses(format!("{:?}", first.state), format!("{:?}", second.state))
+        };
+        self.tables.record_error(error);
     }
 
     /// Tests that the message `same` equals the message `number`, which has the same hash. `same` is `None` if the

@@ -9,13 +9,12 @@
 //! With symmetry, the search may take one step of that way under some names, and the next under others. So the test
 //! works on *orbits*, the sets of actor states that are equal up to renaming, and renames the messages along the way.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeSet, HashMap};
 
 use stateright::actor::{Envelope, Id};
 
 use super::TypedModel;
 use crate::api::error::Error;
-use crate::api::symmetry::Permutation;
 use crate::api::system::{Msg, System};
 use crate::panics::catch;
 
@@ -27,13 +26,6 @@ pub(crate) struct DroppedTest<S: System + ?Sized> {
     pub error: Option<Error>,
     /// Replies to the messages that term order has dropped. Its premises allow them, if they only tell a term.
     pub replies: Vec<Envelope<Msg<S>>>,
-}
-
-/// The symmetry group, with each permutation replaced by its index.
-struct Group {
-    /// Index of "first `a`, then `b`" at `[a][b]`.
-    products: Vec<Vec<usize>>,
-    inverses: Vec<usize>,
 }
 
 /// All messages of the search under all names.
@@ -71,9 +63,8 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
             return result;
         }
 
-        let group = Group::new(&self.tables.group);
-        let messages = self.all_renamed_messages(&group);
-        let (mut orbits, members) = self.orbits(&group);
+        let messages = self.all_renamed_messages();
+        let (mut orbits, members) = self.orbits();
         self.spread_dropped(&mut orbits, &members, &messages);
 
         let test_all = |part: &[Orbit]| {
@@ -105,7 +96,8 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
     ///
     /// For example, with two actors, `n1 → n2` adds both itself and `n2 → n1`, and the table says that swapping the
     /// actors turns each of the two into the other.
-    fn all_renamed_messages(&self, group: &Group) -> Messages<S> {
+    fn all_renamed_messages(&self) -> Messages<S> {
+        let group = &self.tables.group;
         let mut envelopes = Vec::new();
         let mut indexes = HashMap::new();
         let mut renamed = Vec::new();
@@ -126,7 +118,7 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
                 if indexes.contains_key(hash) {
                     continue;
                 }
-                let permutation = &self.tables.group[by];
+                let permutation = &group[by];
                 indexes.insert(*hash, envelopes.len());
                 envelopes.push(self.permuted_envelope(self.envelope(number), permutation));
                 permutations.push(by);
@@ -170,8 +162,9 @@ impl<S: System + ?Sized> TypedModel<'_, S> {
     ///
     /// A permutation (`by`) is an index in the symmetry group, where 0 is the identity. A state's `keys` are its hashes
     /// under each permutation.
-    fn orbits(&self, group: &Group) -> (Vec<Orbit>, Vec<Member>) {
+    fn orbits(&self) -> (Vec<Orbit>, Vec<Member>) {
         let tables = &self.tables;
+        let group = &tables.group;
         let mut orbits: Vec<Orbit> = Vec::new();
         let mut orbit_by_key = HashMap::new();
 
@@ -295,26 +288,6 @@ impl<S: System + ?Sized> DroppedTest<S> {
             self.error = other.error;
         }
         self.replies.extend(other.replies);
-    }
-}
-
-impl Group {
-    fn new(permutations: &[Permutation]) -> Group {
-        let indexes: BTreeMap<_, _> = permutations.iter().zip(0..).collect();
-        let products_of = |first: &Permutation| {
-            permutations
-                .iter()
-                .map(|second| indexes[&first.then(second)])
-                .collect()
-        };
-
-        Group {
-            products: permutations.iter().map(products_of).collect(),
-            inverses: permutations
-                .iter()
-                .map(|by| indexes[&by.inverse()])
-                .collect(),
-        }
     }
 }
 

@@ -11,10 +11,10 @@ use foldhash::fast::FixedState;
 use raftlab_actors::Kind;
 use raftlab_common::random::Rng;
 
-use crate::cluster::{Cluster, Map, Position};
+use crate::cluster::{Cluster, Few, Map, Position};
 use crate::judge::{Clue, hash};
 use crate::question::late_stage;
-use crate::traits::{ASPECTS, Overview, Traits};
+use crate::traits::{ASPECTS, Overview};
 
 /// Number of steps for which a mistake counts as recent.
 const RECENT_STEPS: usize = 6;
@@ -121,16 +121,16 @@ impl Archive {
                 .is_some_and(|step| position.path.len() < step + RECENT_STEPS),
             close_calls: overview.close_calls(),
         };
-        let servers = position.servers.iter().map(|id| cluster.local(*id));
-        let latest_clock = servers.map(|local| local.server.clock.now).max();
+        let latest_clock = overview.servers.iter().map(|server| server.clock).max();
+        let promise_key = hash(promise);
         let summary = hash((
-            promise,
+            promise_key,
             overview.summary(self.has_aspect),
             latest_clock,
             position.kinds & self.noted_kinds,
         ));
 
-        let is_novel = self.note(hash(promise), position, &overview, cluster);
+        let is_novel = self.note(promise_key, position, &overview, cluster);
         let index = self.entries.len();
         let known = *self.entry_of_summary.entry(summary).or_insert(index);
         if known < index && !is_novel {
@@ -172,23 +172,15 @@ impl Archive {
         cluster: &Cluster,
     ) -> bool {
         let count = self.seen.len();
-        let outline = |server: &Traits| (server.past, server.commit, server.shape.coarse);
         for server in &overview.servers {
-            self.seen.insert(hash((promise, outline(server))));
+            self.seen.insert(hash((promise, server.outline)));
         }
         for id in position.undelivered() {
             let message = cluster.event(id);
-            let receiver = overview.servers[message.at];
-            let sender = self
-                .notes_senders
-                .then(|| outline(overview.servers[message.from]));
-            self.seen.insert(hash((
-                promise,
-                receiver.past,
-                receiver.commit,
-                message.shape.fine,
-                sender,
-            )));
+            let receiver = overview.servers[message.at].history;
+            let sender = overview.servers[message.from].outline * u64::from(self.notes_senders);
+            self.seen
+                .insert(hash((promise, receiver, message.shape.fine, sender)));
         }
         self.seen.len() > count
     }
@@ -240,12 +232,12 @@ impl Archive {
         let chosen = candidates.min_by_key(wear).unwrap_or(0);
 
         self.entries[chosen].tries += 1;
-        self.entries[chosen].position.clone()
+        self.entries[chosen].position.to_continue()
     }
 
     /// Draws a group of entries, and prefers those with a strong promise. There must be one.
     fn promising_group(&self, rng: &mut Rng) -> &[usize] {
-        let stages: Vec<_> = self.groups_of_stage.values().collect();
+        let stages: Few<_> = self.groups_of_stage.values().collect();
         let groups = late_stage(&stages, rng);
         let candidates = [(); 3].map(|()| &self.groups[rng.one_of(groups)]);
 

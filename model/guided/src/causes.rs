@@ -7,6 +7,7 @@ use std::cmp::Ordering;
 
 use raftlab_actors::{Event, Kind};
 use raftlab_common::random::Rng;
+use smallvec::SmallVec;
 
 use crate::cluster::{Cluster, EventId, Few, Map, Position};
 
@@ -32,6 +33,8 @@ pub(crate) struct Causes {
     /// Weight of each kind of cause. Each visit has its own, so that some have many crashes, and others many timeouts.
     weights: [usize; Kind::ALL.len()],
     experience: Map<Sort, Experience>,
+    /// Buffer for the events that are possible in a position.
+    offered: Vec<EventId>,
 }
 
 impl Causes {
@@ -55,6 +58,7 @@ impl Causes {
         Causes {
             weights,
             experience: Map::default(),
+            offered: Vec::new(),
         }
     }
 
@@ -69,10 +73,13 @@ impl Causes {
         rng: &mut Rng,
     ) -> Option<(EventId, Few<EventId>)> {
         cluster.charge(3);
-        let mut offered = old_messages(position, rng);
-        offered.retain(|id| servers.contains(&cluster.event(*id).at));
+        let offered = &mut self.offered;
+        offered.clear();
+        offered.extend(
+            old_messages(position, rng).filter(|id| servers.contains(&cluster.event(*id).at)),
+        );
         for at in servers {
-            offered.extend(cluster.causes(position, *at).iter());
+            offered.extend_from_slice(&cluster.causes(position, *at));
         }
         let mut weights = [0; Kind::ALL.len()];
         for kind in offered.iter().map(|id| cluster.event(*id).kind) {
@@ -83,7 +90,8 @@ impl Causes {
             let kind = Kind::ALL[rng.weighted_index(weights.into_iter())?];
             weights[kind as usize] = 0;
             let is_of_kind = |id: &EventId| cluster.event(*id).kind == kind;
-            let mut candidates: Few<_> = offered.iter().copied().filter(is_of_kind).collect();
+            let mut candidates: SmallVec<_, 64> =
+                offered.iter().copied().filter(is_of_kind).collect();
 
             let mut tries = 0;
             while tries < TRIES_MAX && !candidates.is_empty() {
@@ -120,10 +128,10 @@ fn sort_of(id: EventId, position: &Position, cluster: &Cluster) -> Sort {
 }
 
 /// Returns the messages in flight: half of the time, only those that have never arrived.
-fn old_messages(position: &Position, rng: &mut Rng) -> Vec<EventId> {
-    if rng.one_in(2) {
-        return position.undelivered().collect();
-    }
+fn old_messages(position: &Position, rng: &mut Rng) -> impl Iterator<Item = EventId> {
+    let only_new = rng.one_in(2);
     let messages = position.network.iter();
-    messages.map(|message| message.delivery).collect()
+    messages
+        .filter(move |message| !(only_new && message.was_delivered))
+        .map(|message| message.delivery)
 }

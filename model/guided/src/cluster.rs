@@ -30,11 +30,17 @@ use raftlab_search::{confirm, failed};
 /// Work of a step that the cache does not know.
 const REACTION_WORK: Work = 20;
 
+/// Number of steps, and of messages, that a few rounds usually add to a position.
+const ROOM: usize = 32;
+
 /// A hash map that is fast for small keys.
 pub(crate) type Map<K, V> = std::collections::HashMap<K, V, FixedState>;
 
 /// A list that needs no allocation for one item for each server.
 pub(crate) type Few<T> = SmallVec<T, 5>;
+
+/// The model's counters of the bounds. They need no allocation with up to five servers.
+type Spent = SmallVec<u32, 20>;
 
 /// The number of a server's state, within one cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -92,7 +98,7 @@ pub(crate) struct Position {
     /// Messages in the order in which they were sent.
     pub network: Vec<InFlight>,
     /// The model's counters of how much of each bound has been used.
-    spent: Vec<u32>,
+    spent: Spent,
     /// Steps after the cluster's prefix.
     pub path: Vec<EventId>,
     /// The ways in which the path has met the first stages of a question.
@@ -281,10 +287,10 @@ impl Cluster {
         let servers = initial.servers().into_iter();
         Position {
             servers: servers
-                .map(|server| self.local_id(server.clone()))
+                .map(|server| self.local_id(server.clone().into()))
                 .collect(),
             network: Vec::new(),
-            spent: vec![0; self.budgets.len()],
+            spent: self.budgets.iter().map(|_| 0).collect(),
             path: Vec::new(),
             progress: Vec::new(),
             has_advanced: false,
@@ -409,8 +415,8 @@ impl Cluster {
     }
 
     /// Returns what is `spent` after one more event with this `cause`, or `None` if the bounds forbid that.
-    fn spend(&self, cause: usize, spent: &[u32]) -> Option<Vec<u32>> {
-        let mut spent = spent.to_vec();
+    fn spend(&self, cause: usize, spent: &[u32]) -> Option<Spent> {
+        let mut spent = Spent::from(spent);
         let is_allowed = self.model.spend(&self.budgets, cause, &mut spent);
         is_allowed.then_some(spent)
     }
@@ -448,15 +454,18 @@ impl Cluster {
         arrived: Option<InFlight>,
     ) {
         let Addressed { event, at, .. } = self.event(id);
-        let after = &self.local(position.servers[*at]).server;
-        let mut servers = position.servers.iter().map(|id| &self.local(*id).server);
+        let after = self.local(position.servers[*at]);
+        let mut clocks = position
+            .servers
+            .iter()
+            .map(|id| self.local(*id).traits.clock);
         let step = TakenStep {
             before: &self.local(before).server,
             event,
-            after,
+            after: &after.server,
             is_duplicate: arrived.is_some_and(|message| message.was_delivered),
             is_late: arrived.is_some_and(|message| message.is_overtaken && !message.was_delivered),
-            clocks_differ: servers.any(|other| other.clock.now != after.clock.now),
+            clocks_differ: clocks.any(|clock| clock != after.traits.clock),
         };
         position.used.add_used(self.allowed, &step);
     }
@@ -471,12 +480,10 @@ impl Cluster {
         let server = &self.locals[before.index()].server;
         let actor = &self.model.model().actors[*at];
         let (after, output, mistakes) = self.judge.react(actor, *at, server, event);
-        let acknowledged = self.model.observation(server, &after);
-        let after = if after == **server {
-            before
-        } else {
-            self.local_id(after)
-        };
+        let acknowledged = after
+            .as_ref()
+            .and_then(|after| self.model.observation(server, after));
+        let after = after.map_or(before, |after| self.local_id(after));
 
         // A faulty core may send a message to a server that does not exist.
         let mut sent = Few::new();
@@ -498,16 +505,16 @@ impl Cluster {
         reaction
     }
 
-    fn local_id(&mut self, server: Server) -> LocalId {
+    fn local_id(&mut self, server: Box<Server>) -> LocalId {
         let key = hash(&server);
         let known = self.local_ids.get(&key).copied();
-        if let Some(id) = known.filter(|id| *self.local(*id).server == server) {
+        if let Some(id) = known.filter(|id| self.local(*id).server == server) {
             return id;
         }
 
         self.locals.push(Local {
             traits: Traits::of(&server, self.bounds().max_reads > 0),
-            server: server.into(),
+            server,
             causes: None,
         });
         let id = LocalId(last_number(&self.locals));
@@ -608,6 +615,18 @@ impl LocalId {
 }
 
 impl Position {
+    /// Returns a copy with room for the steps and the messages of a few rounds.
+    pub fn to_continue(&self) -> Position {
+        Position {
+            servers: self.servers.clone(),
+            network: with_room(&self.network),
+            spent: self.spent.clone(),
+            path: with_room(&self.path),
+            progress: self.progress.clone(),
+            ..*self
+        }
+    }
+
     /// Records the `mistakes` of the last step, if there are any.
     pub fn note(&mut self, mistakes: Mistakes) {
         if !mistakes.is_empty() {
@@ -627,6 +646,12 @@ impl Position {
         let mut messages = self.network.iter();
         messages.position(|message| message.delivery == delivery)
     }
+}
+
+fn with_room<T: Copy>(items: &[T]) -> Vec<T> {
+    let mut copy = Vec::with_capacity(items.len() + ROOM);
+    copy.extend_from_slice(items);
+    copy
 }
 
 /// Returns the step in which an `event` meets its server in the state `before`.

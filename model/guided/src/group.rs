@@ -5,24 +5,26 @@
 
 use raftlab_common::random::Rng;
 
+use crate::cluster::Few;
+
 /// The servers that take part in a round, by their positions.
 pub(crate) struct Group {
-    pub members: Vec<usize>,
+    pub members: Few<usize>,
     /// Servers that may still join, the next one last.
-    waiting: Vec<usize>,
+    waiting: Few<usize>,
 }
 
 impl Group {
     /// Returns the group of `origin`, which all `others` may join. The `preferred` ones come first.
     pub fn new(origin: usize, others: &[usize], preferred: &[usize], rng: &mut Rng) -> Group {
-        let mut waiting = others.to_vec();
+        let mut waiting = Few::from(others);
         waiting.retain(|at| *at != origin);
         for last in 1..waiting.len() {
             waiting.swap(last, rng.below(last + 1));
         }
         waiting.sort_by_key(|at| preferred.contains(at));
         Group {
-            members: vec![origin],
+            members: Few::from(&[origin][..]),
             waiting,
         }
     }

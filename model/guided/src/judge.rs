@@ -155,27 +155,33 @@ impl Judge {
         }
     }
 
-    /// Lets the `actor` of the server `at` handle an event. Returns the result, and the invariant that the step breaks.
+    /// Lets the `actor` of the server `at` handle an event. Returns the server afterwards if it has changed, its output,
+    /// and the invariant that the step breaks.
     pub fn react(
         &mut self,
         actor: &ServerActor,
         at: usize,
         server: &Server,
         event: &Event,
-    ) -> (Server, StepOutput, Mistakes) {
+    ) -> (Option<Box<Server>>, StepOutput, Mistakes) {
+        let react = |actor: &ServerActor| {
+            let mut after = Box::new(server.clone());
+            let (is_changed, output) = actor.react_in_place(server, &mut after, event);
+            (is_changed.then_some(after), output)
+        };
         let mut mistakes = Mistakes::default();
 
         // A server that breaks an invariant halts. So only such a step must be taken again, without the invariants.
         if let Some(strict) = self.strict_actors.get(at) {
             self.work += self.invariants_work;
-            let (after, output) = strict.react(server, event);
-            let Some(broken) = after.violation else {
+            let (after, output) = react(strict);
+            let Some(broken) = &after.as_deref().unwrap_or(server).violation else {
                 return (after, output, mistakes);
             };
             mistakes = Mistakes::of(broken.property, broken.obligation);
         }
 
-        let (after, output) = actor.react(server, event);
+        let (after, output) = react(actor);
         (after, output, mistakes)
     }
 

@@ -8,6 +8,7 @@ use std::collections::VecDeque;
 
 use raftlab_actors::{Event, Kind, Tick};
 use raftlab_common::random::Rng;
+use smallvec::SmallVec;
 
 use crate::Work;
 use crate::archive::Archive;
@@ -160,7 +161,8 @@ impl Rounds {
         origin: usize,
         sent: &[EventId],
     ) -> VecDeque<EventId> {
-        let mut pending = VecDeque::from(sent.to_vec());
+        let mut pending = VecDeque::with_capacity(CONSEQUENCES_MAX);
+        pending.extend(sent);
         if self.rng.one_in(4) {
             let is_resumed = |id: &EventId| {
                 let message = self.cluster.event(*id);
@@ -246,17 +248,13 @@ impl Rounds {
         pending: &mut VecDeque<EventId>,
     ) -> Option<EventId> {
         let disk_work = members.iter().find_map(|at| {
-            let server = &self.cluster.local(position.servers[*at]).server;
-            let is_stalled = matches!(stall, Some(Stall::Disk(slow)) if slow == *at);
-            if is_stalled || server.violation.is_some() {
-                None
-            } else if server.writing.is_some() {
-                Some((*at, Tick::Sync))
-            } else {
-                let has_chunks = !server.received.waiting().is_empty();
-                let may_store = !matches!(stall, Some(Stall::Chunks));
-                (has_chunks && may_store).then_some((*at, Tick::Store))
-            }
+            let tick = self.cluster.local(position.servers[*at]).traits.disk_work?;
+            let is_stalled = match stall {
+                Some(Stall::Disk(slow)) => slow == *at,
+                Some(Stall::Chunks) => tick == Tick::Store,
+                None => false,
+            };
+            (!is_stalled).then_some((*at, tick))
         });
         let can_arrive = |place: &usize| {
             let message = self.cluster.event(pending[*place]);
@@ -271,7 +269,7 @@ impl Rounds {
         }
         let first = *places.peek()?;
         let place = if self.rng.one_in(5) {
-            self.rng.one_of(&places.collect::<Vec<_>>())
+            self.rng.one_of(&places.collect::<SmallVec<_, 32>>())
         } else {
             first
         };

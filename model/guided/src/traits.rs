@@ -3,8 +3,10 @@
 //! It reads only what the guarantees speak of: terms, leaders, logs, commits and answered reads. All else enters through
 //! a server's [`Shape`]. Poor traits make the search slower to find a bug, but cannot make it report a false one.
 
-use raftlab_actors::{Server, catch_panic};
+use raftlab_actors::{Server, Tick, catch_panic};
+use raftlab_common::random::mix;
 use raftlab_core::{Input, LogId, Payload, ReadId, Role, Time};
+use smallvec::SmallVec;
 
 use crate::cluster::Few;
 use crate::judge::hash;
@@ -21,15 +23,21 @@ pub(crate) struct Traits {
     /// Last term that the server has led, or 0.
     led_term: u64,
     /// Term of each entry, and whether it is a configuration.
-    log: Vec<(u64, bool)>,
+    log: SmallVec<(u64, bool), 6>,
     pub commit: u64,
     /// Last entry that the server has ever applied.
     last_applied: LogId,
+    pub clock: u32,
+    /// Event with which the disk would go on, if it has work.
+    pub disk_work: Option<Tick>,
     reads_answered: u32,
     /// True if the server would answer a read without asking another one.
     reads_alone: bool,
-    /// Hash of the log and of the terms that the server has led, in which only the order of the terms counts.
-    pub past: u64,
+    /// Hash of the log, of commitIndex and of the terms that the server has led, in which only the order of the terms counts.
+    pub history: u64,
+    /// Hash of that, and of the coarse shape.
+    pub outline: u64,
+    terms_in_log: Terms,
     pub shape: Shape,
 }
 
@@ -49,6 +57,10 @@ impl Terms {
         Terms(terms.fold(0, |bits, term| bits | 1 << (term % 64)))
     }
 
+    fn and(self, other: Terms) -> Terms {
+        Terms(self.0 | other.0)
+    }
+
     /// Returns how many of the terms are below `term`.
     fn rank(self, term: u64) -> u64 {
         (self.0 & ((1 << (term % 64)) - 1)).count_ones().into()
@@ -56,8 +68,8 @@ impl Terms {
 
     /// Returns the hash of a `log` in which each term is replaced by its rank.
     fn ranked(self, log: &[(u64, bool)]) -> u64 {
-        log.iter().fold(0, |earlier, (term, is_config)| {
-            hash((earlier, self.rank(*term), is_config))
+        log.iter().fold(0, |earlier: u64, (term, is_config)| {
+            mix(earlier ^ 1) ^ (2 * self.rank(*term) + u64::from(*is_config))
         })
     }
 }
@@ -68,7 +80,7 @@ impl Traits {
         let raft = server.raft();
         let ghosts = &server.ghosts;
         let is_config = |payload: &Payload| matches!(payload, Payload::Membership(_));
-        let log: Vec<_> = server
+        let log: SmallVec<_, 6> = server
             .observed()
             .entries()
             .iter()
@@ -76,8 +88,11 @@ impl Traits {
             .collect();
 
         let led_terms = || ghosts.led_terms.iter().map(|term| term.0);
-        let terms = Terms::of(log.iter().map(|(term, _)| *term).chain(led_terms()));
+        let terms_in_log = Terms::of(log.iter().map(|(term, _)| *term));
+        let terms = terms_in_log.and(Terms::of(led_terms()));
         let led = Terms::of(led_terms().map(|term| terms.rank(term)));
+        let history = hash((terms.ranked(&log), led.0, raft.commit()));
+        let shape = Shape::of(&server.driver);
         Traits {
             term: raft.term().0,
             is_leader: raft.is_leader(),
@@ -85,10 +100,14 @@ impl Traits {
             led_term: led_terms().next_back().unwrap_or(0),
             commit: raft.commit().0,
             last_applied: ghosts.applied.last().map_or(LogId::ZERO, |entry| entry.id),
+            clock: server.clock.now,
+            disk_work: disk_work(server),
             reads_answered: ghosts.reads_answered,
             reads_alone: has_reads && would_read_alone(server),
-            past: hash((terms.ranked(&log), led.0)),
-            shape: Shape::of(&server.driver),
+            history,
+            outline: hash((history, shape.coarse)),
+            terms_in_log,
+            shape,
             log,
         }
     }
@@ -98,9 +117,15 @@ impl Traits {
         let facts = |of: &Traits| (of.is_leader, of.term, of.commit, of.reads_answered);
         facts(self) != facts(before) || self.log != before.log
     }
+}
 
-    fn terms_in_log(&self) -> impl Iterator<Item = u64> {
-        self.log.iter().map(|(term, _)| *term)
+fn disk_work(server: &Server) -> Option<Tick> {
+    if server.violation.is_some() {
+        None
+    } else if server.writing.is_some() {
+        Some(Tick::Sync)
+    } else {
+        (!server.received.waiting().is_empty()).then_some(Tick::Store)
     }
 }
 
@@ -125,7 +150,8 @@ impl<'a> Overview<'a> {
         let place = usize::try_from(self.committed.index.0)
             .ok()
             .and_then(|index| index.checked_sub(1));
-        place.is_some_and(|place| server.terms_in_log().nth(place) != Some(self.committed.term.0))
+        let term_at = |place: usize| server.log.get(place).map(|(term, _)| *term);
+        place.is_some_and(|place| term_at(place) != Some(self.committed.term.0))
     }
 
     /// Returns the positions of the servers that lack the last committed entry. It takes one of them to lose that entry,
@@ -155,7 +181,10 @@ impl<'a> Overview<'a> {
             // Leader Completeness: a log lacks a committed entry, but ends with one of a later term.
             any(&|server| {
                 self.lacks_committed(server)
-                    && server.terms_in_log().last() > Some(self.committed.term.0)
+                    && server
+                        .log
+                        .last()
+                        .is_some_and(|(term, _)| *term > self.committed.term.0)
             }),
             // Or most servers lack it, so that they might elect one of their own.
             2 * self.behind().len() > self.servers.len(),
@@ -169,13 +198,12 @@ impl<'a> Overview<'a> {
     /// it has the aspects that are `included`.
     pub fn summary(&self, included: [bool; ASPECTS]) -> u64 {
         let servers = || self.servers.iter();
-        let in_logs = || servers().flat_map(|server| server.terms_in_log());
         let of_roles = || servers().flat_map(|server| [server.term, server.led_term]);
         let highest_term = of_roles().max();
 
         // Raft only compares terms, so each is replaced by its rank.
-        let terms_in_logs = Terms::of(in_logs());
-        let all_terms = Terms::of(in_logs().chain(of_roles()));
+        let terms_in_logs = servers().fold(Terms(0), |all, server| all.and(server.terms_in_log));
+        let all_terms = terms_in_logs.and(Terms::of(of_roles()));
         let of_server = |server: &Traits| {
             let mut aspects = [
                 terms_in_logs.ranked(&server.log),

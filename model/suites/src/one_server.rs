@@ -20,10 +20,12 @@ mod sessions;
 mod shrink;
 mod violation;
 
+use std::any::type_name;
 use std::fmt;
+use std::hash::Hash;
 use std::time::{Duration, Instant};
 
-use raftlab_actors::{Allowed, Class, LongLogs, MessageKinds, Property};
+use raftlab_actors::{Allowed, Case, Class, LongLogs, MessageKinds, Property};
 use raftlab_common::Verdict;
 use raftlab_core::{Features, Lease, Limits, ReadMode, Rule, ServerId, Span};
 use serde::Serialize;
@@ -185,12 +187,14 @@ impl ServerCheck {
 
 /// Returns whether a value is the same after it was written and read again, in the binary format of the servers and in
 /// JSON. The two take different paths through serde.
-fn survives_saving<T: Serialize + DeserializeOwned + PartialEq>(value: &T) -> bool {
+fn survives_saving<T: Serialize + DeserializeOwned + PartialEq + Hash>(value: &T) -> bool {
     let through_postcard = || postcard::from_bytes(&postcard::to_vec(value).ok()?).ok();
     let through_json = || serde_json::from_slice(&serde_json::to_vec(value).ok()?).ok();
 
-    let copies: [Option<T>; 2] = [through_postcard(), through_json()];
-    copies.iter().all(|copy| copy.as_ref() == Some(value))
+    Case::of(type_name::<T>(), value).holds(|| {
+        let copies: [Option<T>; 2] = [through_postcard(), through_json()];
+        copies.iter().all(|copy| copy.as_ref() == Some(value))
+    })
 }
 
 fn check_long_logs(without: Option<Rule>, allowed: &Allowed, must_stop: MustStop) -> (u64, Ending) {

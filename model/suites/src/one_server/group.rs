@@ -37,10 +37,10 @@ struct Sent {
 }
 
 /// Gives the server all `events` before it takes any output, and then lets the disk finish. Returns what that breaks.
-pub(super) fn check(mut host: Host, events: &[Event]) -> Vec<Broken> {
-    let result = compare_accounts(&mut host, events);
+pub(super) fn check(host: &mut Host, events: &[Event]) -> Vec<Broken> {
+    let result = compare_accounts(host, events);
     let lost = result.err().map(|why| Broken { name: NAME, why });
-    host.broken.into_iter().chain(lost).collect()
+    host.broken.drain(..).chain(lost).collect()
 }
 
 fn compare_accounts(host: &mut Host, events: &[Event]) -> CheckResult {

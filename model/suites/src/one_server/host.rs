@@ -5,6 +5,7 @@
 //! are seen at once, and the obligation `crash-keeps-log` says what it may lose. `checks/PROPERTIES.md` has the whole
 //! argument.
 
+use std::borrow::Cow;
 use std::convert::Infallible;
 use std::sync::Arc;
 
@@ -111,7 +112,8 @@ pub struct Host {
     now: Time,
     /// `None` if only the obligations and the fields are checked.
     records: Option<Records>,
-    allowed: Allowed,
+    /// It has a reference count of its own, because other threads share those within it.
+    allowed: Arc<Allowed>,
     /// Everything that the last event has broken, and is not allowed to.
     pub broken: Vec<Broken>,
 }
@@ -216,7 +218,7 @@ impl Host {
             applied: options.applied,
             now,
             records,
-            allowed: Allowed::default(),
+            allowed: Arc::default(),
             broken,
         };
 
@@ -227,7 +229,7 @@ impl Host {
         let only_restores = leaving(&output).all(|effect| Some(effect) == saved);
         host.require(only_restores && output.messages.is_empty(), START_IS_SILENT);
 
-        host.carry_out(output);
+        host.carry_out(&output);
         host.require(host.applied >= host.disk.log.base().index, START_RESTORES);
         host.check_fields();
         host
@@ -299,15 +301,21 @@ impl Host {
 
     /// Returns this server without what it is `allowed` to break, now and from now on.
     pub(super) fn allowing(mut self, allowed: &Allowed) -> Host {
-        self.broken.retain(|broken| !allowed.excuses(broken.name));
-        self.allowed = allowed.clone();
+        self.allowed = allowed.clone().into();
+        self.excuse();
         self
     }
 
+    /// Removes what is allowed from that which is broken.
+    fn excuse(&mut self) {
+        self.broken
+            .retain(|broken| !self.allowed.excuses(broken.name));
+    }
+
     /// Returns the server after an event, as [`Host::after`] does. A panic leaves it as it was, and counts as broken.
-    pub(super) fn after_or_panic(&self, event: &Event) -> Option<Host> {
+    pub(super) fn after_or_panic(&self, event: &Event) -> Option<Box<Host>> {
         catch_panic(|| self.after(event)).unwrap_or_else(|panic| {
-            let mut host = self.clone();
+            let mut host = self.copy();
             host.broken = vec![Broken::panic(&located_panic_message(&*panic))];
             Some(host)
         })
@@ -315,16 +323,13 @@ impl Host {
 
     /// Returns the server after an event, with the checks that the event has failed in its field `broken`. Returns
     /// `None` if the event is impossible or leaves the server as it is.
-    pub(super) fn after(&self, event: &Event) -> Option<Host> {
-        Some(self.checked_after(event)?.allowing(&self.allowed))
+    pub(super) fn after(&self, event: &Event) -> Option<Box<Host>> {
+        let mut next = self.checked_after(event)?;
+        next.excuse();
+        Some(next)
     }
 
-    fn checked_after(&self, event: &Event) -> Option<Host> {
-        let mut next = Host {
-            broken: Vec::new(),
-            ..self.clone()
-        };
-
+    fn checked_after(&self, event: &Event) -> Option<Box<Host>> {
         match event {
             // These events are not a single input for the driver, so each is handled in its own way.
             Event::Crash {
@@ -339,20 +344,23 @@ impl Host {
             }
             // `WaitUntil` and `Settle` are events of a leader only.
             Event::WaitUntil(now) => {
-                let is_possible = self.raft().is_leader() && self.now < *now;
-                is_possible.then_some(Host { now: *now, ..next })
+                let mut next = (self.raft().is_leader() && self.now < *now).then(|| self.copy())?;
+                next.now = *now;
+                Some(next)
             }
             Event::Settle => {
                 // Let the leader work with a perfect disk and perfect followers, and see what it leaves undone.
+                let mut next = self.raft().is_leader().then(|| self.copy())?;
                 let undone = leader_progress::settle(&mut next);
                 next.broken.extend(undone);
                 next.check_fields();
-                self.raft().is_leader().then_some(next)
+                Some(next)
             }
             // A burst is a long series of similar inputs.
-            Event::Burst(burst) => Some(burst.play(next)).filter(|next| next != self),
+            Event::Burst(burst) => Some(burst.play(self.copy())).filter(|next| **next != *self),
             Event::SkipRounds => {
                 // Advance a leader's heartbeat round by 2^32. If cut to 32 bits, the old and new rounds look equal.
+                let mut next = self.copy();
                 next.driver.raft_mut().skip_rounds(FAR);
                 Some(next)
             }
@@ -360,26 +368,37 @@ impl Host {
                 // A group passes several inputs to the driver before it takes the output. It runs on a copy of the
                 // server, and only its violations are kept. The copy has no `records`, which turns off the slower
                 // checks: they are about single steps.
-                let bare = Host {
-                    records: None,
-                    ..next.clone()
-                };
-                next.broken = group::check(bare, events);
-                (!next.broken.is_empty()).then_some(next)
+                let mut bare = self.copy();
+                bare.records = None;
+                let broken = group::check(&mut bare, events);
+
+                let mut next = (!broken.is_empty()).then(|| self.copy())?;
+                next.broken = broken;
+                Some(next)
             }
             Event::FailToSave => {
                 // The host fails to take a snapshot. Only a host with `records` keeps track of that work.
+                let mut next = self.copy();
                 next.records.as_mut()?.driver_checks.end_snapshot();
                 next.driver.snapshot_failed();
                 Some(next)
             }
 
             // Each of the other events becomes an input for the driver.
-            Event::Input(_) | Event::Sync | Event::Store | Event::FailToStore => {
+            Event::Input(input) => self.step(self.copy(), input),
+            Event::Sync | Event::Store | Event::FailToStore => {
+                let mut next = self.copy();
                 let input = next.input_of(event)?;
                 self.step(next, &input)
             }
         }
+    }
+
+    /// Returns a copy that has broken nothing. It is in a box, because a server is too large to move in each step.
+    fn copy(&self) -> Box<Host> {
+        let mut copy = Box::new(self.clone());
+        copy.broken.clear();
+        copy
     }
 
     /// Returns the input that an event causes, if it causes one. If that is a report of the disk, the disk does the work.
@@ -435,7 +454,7 @@ impl Host {
     /// Takes the driver's output, carries it out, and returns it.
     pub(super) fn take_output(&mut self) -> Output {
         let output = self.driver.output();
-        self.carry_out(output.clone());
+        self.carry_out(&output);
         output
     }
 
@@ -447,7 +466,7 @@ impl Host {
     ///
     /// `next` is the copy of this server that takes the step. If the input is a report of the disk, that copy's disk
     /// has already done the work.
-    fn step(&self, mut next: Host, input: &Input) -> Option<Host> {
+    fn step(&self, mut next: Box<Host>, input: &Input) -> Option<Box<Host>> {
         let confirmed_writes = match (input, &self.writing) {
             (Input::Persisted(_), Some(batch)) => batch.writes().len(),
             _ => 0,
@@ -472,7 +491,7 @@ impl Host {
         }
 
         // Many inputs are ignored. That is no step, so there is nothing more to check.
-        if output == Output::default() && next == *self {
+        if output == Output::default() && *next == *self {
             return None;
         }
 
@@ -507,7 +526,7 @@ impl Host {
             && output.chunks_to_store == effects.chunks_to_store;
         next.require(has_same_chunks, CHUNKS_ARE_PASSED_ON);
 
-        next.carry_out(output);
+        next.carry_out(&output);
 
         // These two checks copy the disk, so they are skipped if the driver has not changed.
         let is_changed = next.driver != self.driver;
@@ -530,7 +549,7 @@ impl Host {
             let broken_properties = properties::broken_by_step(before, input, after);
             next.broken.extend(broken_properties);
         }
-        (is_changed || next != *self).then_some(next)
+        (is_changed || *next != *self).then_some(next)
     }
 
     /// Returns the view that properties read, if they are checked.
@@ -567,8 +586,9 @@ impl Host {
 
     /// Compares each stored field with the disk and its pending writes, and each derived one with its definition.
     fn check_fields(&mut self) {
-        let disk = with_writes(&self.disk, self.pending());
-        let audit = self.driver.audit(Some(&disk));
+        let audit = self
+            .driver
+            .audit(Some(&with_writes(&self.disk, self.pending())));
 
         let id = self.raft().id();
 
@@ -629,7 +649,7 @@ impl Host {
     }
 
     /// Passes the driver's output to the disk and the state machine.
-    fn carry_out(&mut self, output: Output) {
+    fn carry_out(&mut self, output: &Output) {
         if let Some(Records {
             history,
             driver_checks,
@@ -638,15 +658,17 @@ impl Host {
             for apply in &output.apply {
                 history.record(apply);
             }
-            for neglected in driver_checks.check(&self.driver, self.now, &output) {
+            for neglected in driver_checks.check(&self.driver, self.now, output) {
                 if !self.broken.contains(&neglected) {
                     self.broken.push(neglected);
                 }
             }
         }
 
-        self.writing = output.batch.or(self.writing.take());
-        self.chunks.extend(output.chunks_to_store);
+        if output.batch.is_some() {
+            self.writing.clone_from(&output.batch);
+        }
+        self.chunks.extend_from_slice(&output.chunks_to_store);
 
         for apply in &output.apply {
             let order = self.check_order(apply);
@@ -766,9 +788,14 @@ impl Host {
 
     /// Returns the server after a crash and a restart with `config`. The first `written` records of the unfinished
     /// batch survive, and so does the state machine if `keeps_applied`. Returns `None` if the batch has fewer records.
-    fn crash(&self, config: &Arc<Config>, written: usize, keeps_applied: bool) -> Option<Host> {
+    fn crash(
+        &self,
+        config: &Arc<Config>,
+        written: usize,
+        keeps_applied: bool,
+    ) -> Option<Box<Host>> {
         let in_progress = self.writing.as_ref().map_or(&[][..], Batch::writes);
-        let disk = with_writes(&self.disk, in_progress.get(..written)?);
+        let disk = with_writes(&self.disk, in_progress.get(..written)?).into_owned();
         let applied = if keeps_applied {
             self.applied
         } else {
@@ -790,7 +817,8 @@ impl Host {
         let checks_all_properties = history.is_some();
         let is_intact = !checks_all_properties || survives_saving(&disk);
 
-        let mut next = Host::start(config, options, disk, self.now, history);
+        let mut next = Box::new(Host::start(config, options, disk, self.now, history));
+        next.allowed = Arc::clone(&self.allowed);
         next.require(is_intact, DISK_SURVIVES_SAVING);
 
         // Check the crash against the proof obligations, which assume that writes are on disk at once. A step whose
@@ -859,10 +887,13 @@ fn can_tear(writes: &[Write]) -> bool {
     !is_vote_then_log || records.next().is_some()
 }
 
-fn with_writes<'a>(disk: &Durable, writes: impl IntoIterator<Item = &'a Write>) -> Durable {
-    let mut disk = disk.clone();
+fn with_writes<'a, 'w>(
+    disk: &'a Durable,
+    writes: impl IntoIterator<Item = &'w Write>,
+) -> Cow<'a, Durable> {
+    let mut disk = Cow::Borrowed(disk);
     for write in writes {
-        disk.apply(write);
+        disk.to_mut().apply(write);
     }
     disk
 }

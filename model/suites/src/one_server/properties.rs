@@ -2,7 +2,7 @@
 //!
 //! There is no list of them here. Each property says what it reads, so a new one is checked on one server at once.
 
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 use raftlab_actors::main_properties::SINGLE_STEP_MEMBERSHIP;
 use raftlab_actors::{
@@ -11,6 +11,15 @@ use raftlab_actors::{
 use raftlab_core::{Apply, Entry, Index, Input, LogId, Payload};
 
 use super::Broken;
+
+/// The properties of the core's steps, and those of a server's states. Two that the host checks in any case are left out.
+static CHECKED: LazyLock<[Vec<&Property>; 2]> = LazyLock::new(|| {
+    let is_checked_here =
+        |property: &&Property| ![PROOF_OBLIGATIONS, DERIVED_STATE].contains(&property.name);
+    let all = Property::all().filter(is_checked_here);
+    let (of_core, others) = all.partition(|property| matches!(property.check, Check::Core(_)));
+    [of_core, others]
+});
 
 /// The entries that a state machine has applied, and its sessions.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -60,7 +69,8 @@ impl History {
 
 /// Returns the properties that a step of the core violates.
 pub(super) fn broken_by_core(step: &CoreStep) -> Vec<Broken> {
-    broken(|property| match property.check {
+    let [of_core, _] = &*CHECKED;
+    broken(of_core, |property| match property.check {
         Check::Core(check) => check(step),
         _ => Ok(()),
     })
@@ -68,7 +78,8 @@ pub(super) fn broken_by_core(step: &CoreStep) -> Vec<Broken> {
 
 /// Returns the properties of a server's states that it violates in a step, or after it.
 pub(super) fn broken_by_step(before: Observed, input: &Input, after: Observed) -> Vec<Broken> {
-    broken(|property| match property.check {
+    let [_, of_states] = &*CHECKED;
+    broken(of_states, |property| match property.check {
         // A follower copies whatever its leader sends, and here that can be any configuration. So this property is asked
         // only of those that an operator makes the server append.
         Check::One(check) if property.name == SINGLE_STEP_MEMBERSHIP.name => {
@@ -81,15 +92,15 @@ pub(super) fn broken_by_step(before: Observed, input: &Input, after: Observed) -
     })
 }
 
-/// Returns the properties for which `judge` fails, except the two that the host checks in any case.
-fn broken(judge: impl Fn(&Property) -> Result<(), String>) -> Vec<Broken> {
+/// Returns those of the `properties` for which `judge` fails.
+fn broken(
+    properties: &[&Property],
+    judge: impl Fn(&Property) -> Result<(), String>,
+) -> Vec<Broken> {
     let mut broken = Vec::new();
-    for property in Property::all() {
-        let name = property.name;
-        if name != PROOF_OBLIGATIONS
-            && name != DERIVED_STATE
-            && let Err(why) = judge(property)
-        {
+    for property in properties {
+        if let Err(why) = judge(property) {
+            let name = property.name;
             broken.push(Broken { name, why });
         }
     }

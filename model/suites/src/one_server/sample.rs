@@ -100,7 +100,7 @@ enum Variant {
 
 /// A state that was new when a walk reached it.
 struct Kept {
-    host: Host,
+    host: Box<Host>,
     /// Position of the state from which that walk started. `None` for the initial state.
     parent: Option<usize>,
     /// Events that lead here from the parent.
@@ -240,9 +240,9 @@ impl Campaign {
         // `generator` draws events from stream 0 of the seed. All other random choices use stream 1.
         let mut generator = self.generator();
         let mut random = Rng::for_walk(self.seed, 1);
-        let mut seen = Seen::default();
+        let mut seen = Seen::new();
         let mut archive = vec![Kept {
-            host: start.clone(),
+            host: start.clone().into(),
             parent: None,
             events: Vec::new(),
             depth: 0,
@@ -256,18 +256,20 @@ impl Campaign {
             }
 
             let mut origin = pick_origin(&mut archive, &mut random);
-            let mut host = archive[origin].host.clone();
+            // The server of the walk, unless it is still that of its origin.
+            let mut latest: Option<Box<Host>> = None;
             let mut events = Vec::new();
             generator.begin_walk();
 
             for _ in 0..WALK_LENGTH {
                 steps += 1;
+                let host = latest.as_deref().unwrap_or(&archive[origin].host);
                 let event = match self.variant {
                     // A burst is a long series of similar inputs. `steps` gives each burst a unique number.
-                    Variant::Bursts => Event::Burst(Burst::draw(&host, steps, &mut random)),
-                    _ => generator.event(&host),
+                    Variant::Bursts => Event::Burst(Burst::draw(host, steps, &mut random)),
+                    _ => generator.event(host),
                 };
-                observer(&host, &event);
+                observer(host, &event);
 
                 // An event that is impossible or has no effect counts as a step, but is left out of the path.
                 let Some(next) = host.after_or_panic(&event) else {
@@ -288,17 +290,19 @@ impl Campaign {
                 // Archive a state with new traits for later walks. It also becomes the origin of the rest of this walk,
                 // so that `events` always holds the events since the last archived state.
                 let depth = archive[origin].depth + events.len();
-                if depth <= depth_max && seen.insert(&host, &next) {
+                if depth <= depth_max && seen.insert(host, &next) {
                     archive.push(Kept {
-                        host: next.clone(),
+                        host: next,
                         parent: Some(origin),
                         events: std::mem::take(&mut events),
                         depth,
                         walks: 0,
                     });
                     origin = archive.len() - 1;
+                    latest = None;
+                } else {
+                    latest = Some(next);
                 }
-                host = next;
             }
         }
 
@@ -307,7 +311,7 @@ impl Campaign {
 
     /// Returns the ending of a campaign without a violation, which has kept the states in `archive`.
     fn ending(self, archive: &[Kept]) -> Ending {
-        let hosts = || archive.iter().map(|kept| &kept.host);
+        let hosts = || archive.iter().map(|kept| &*kept.host);
         let has_long_lease = self.reads == ReadMode::Lease(LONG_LEASE);
 
         if self.variant == Variant::Bursts {

@@ -38,7 +38,7 @@ impl StepsViolation {
         while violation.broken().is_empty() {
             let event = events.next()?;
             if let Some(next) = violation.end().after_or_panic(event) {
-                violation.steps.push((event.clone(), next));
+                violation.steps.push((event.clone(), *next));
             }
         }
         Some(violation)

@@ -24,7 +24,7 @@ pub(super) const VOTERS_MAX: u64 = 100;
 /// Number of inputs in the longest burst. A real server lets 16,384 clients wait.
 pub(super) const INPUTS_MAX: u64 = 20_000;
 
-/// The obligations compare each waiting read with each other. With more reads than this, only the last step of a burst
+/// The check of a step looks at each waiting read. With more reads than this, only the last step of a burst
 /// is checked, and the next burst answers them.
 const READS_CHECKED_MAX: usize = 1_100;
 /// Ids of new members start here.
@@ -90,7 +90,7 @@ const AT_FOLLOWER: &[Purpose] = &[
 
 /// A burst in progress.
 struct Player {
-    host: Host,
+    host: Box<Host>,
     random: Rng,
     /// Number that no other step of the campaign has.
     step_id: u64,
@@ -143,7 +143,7 @@ impl Burst {
     ///
     /// A burst is a series of up to thousands of similar inputs, which looks for hidden size limits in the core.
     /// Checking a step is slow, so most steps are taken unchecked.
-    pub(crate) fn play(self, host: Host) -> Host {
+    pub(crate) fn play(self, host: Box<Host>) -> Box<Host> {
         let mut player = Player {
             host,
             random: Rng::for_walk(0, self.number),

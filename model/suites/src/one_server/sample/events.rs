@@ -14,7 +14,7 @@ const GROUP_EVERY: usize = 16;
 const GROUP_MAX: usize = 5;
 
 /// A function that draws an event. It returns `None` if no such event is possible now.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Debug)]
 enum Draw {
     /// The event involves the host's disk, clock or clients.
     ForHost(fn(&mut Generator, &Host) -> Option<Event>),
@@ -39,7 +39,7 @@ const HOST_KINDS: [(RoleWeights, Draw); 10] = [
 ];
 
 /// Returns all kinds of event.
-fn kinds() -> impl Iterator<Item = (RoleWeights, Draw)> + Clone {
+fn kinds() -> impl Iterator<Item = (RoleWeights, Draw)> {
     let inputs = INPUT_KINDS
         .iter()
         .map(|(weights, draw)| (*weights, Draw::ForCore(*draw)));
@@ -50,8 +50,8 @@ fn kinds() -> impl Iterator<Item = (RoleWeights, Draw)> + Clone {
 #[derive(Debug)]
 pub struct Generator {
     inputs: InputGenerator,
-    /// Factor for the weight of each kind during this walk.
-    factors: Vec<usize>,
+    /// Each kind of event, with the factor for its weights during this walk.
+    kinds: Vec<(RoleWeights, Draw, usize)>,
 }
 
 impl Generator {
@@ -63,14 +63,14 @@ impl Generator {
                 jump,
                 random,
             },
-            factors: kinds().map(|_| 1).collect(),
+            kinds: kinds().map(|(weights, draw)| (weights, draw, 1)).collect(),
         }
     }
 
     /// Makes some kinds of event rare and others frequent, so that the walks differ (swarm testing). For example, a
     /// queue grows only in a walk whose disk is slow.
     pub fn begin_walk(&mut self) {
-        for factor in &mut self.factors {
+        for (.., factor) in &mut self.kinds {
             *factor = self.inputs.random.one_of(&[1, 8, 8, 32]);
         }
     }
@@ -116,15 +116,16 @@ impl Generator {
             Role::Leader { .. } => 3,
         };
 
-        let weights = kinds()
-            .zip(&self.factors)
-            .map(|((weights, _), factor)| weights[role] * factor);
+        let weights = self
+            .kinds
+            .iter()
+            .map(|(weights, _, factor)| weights[role] * factor);
         let chosen = self
             .inputs
             .random
             .weighted_index(weights)
             .unwrap_or_default();
-        kinds().nth(chosen).expect("each weight has its kind").1
+        self.kinds[chosen].1
     }
 }
 

@@ -4,6 +4,7 @@
 
 use std::collections::HashSet;
 
+use foldhash::fast::FixedState;
 use raftlab_core::{Flow, LeaseState, Raft, ReadMode, Role, Span, Write};
 
 use crate::one_server::FAR;
@@ -12,54 +13,66 @@ use crate::one_server::host::Host;
 /// Number of values that a trait can have. Higher ones count as the highest.
 const VALUES: usize = 4;
 
+/// Number of traits.
+const TRAITS: usize = 29;
+
+/// Number of *facts*, each of which says that a certain trait has a certain value.
+const FACTS: usize = TRAITS * VALUES;
+
+/// A set of facts, with one bit for each.
+type Facts = u128;
+const _: () = assert!(FACTS <= Facts::BITS as usize);
+
 /// The combinations of traits that have occurred.
-#[derive(Default)]
 pub(super) struct Seen {
-    /// The values of all traits together. Most steps repeat one of these, and need no further look.
-    summaries: HashSet<Vec<usize>>,
-    /// For every three traits, one bit for each of the 64 combinations of their values.
-    triples: Vec<u64>,
+    /// The facts of each step together. Most steps repeat one of these sets, and need no further look.
+    sets: HashSet<Facts, FixedState>,
+    /// For every two facts, all facts that have held together with both.
+    together: Vec<[Facts; FACTS]>,
+    /// The facts of the latest step. All their combinations have occurred.
+    latest: Facts,
 }
 
 impl Seen {
+    pub fn new() -> Seen {
+        Seen {
+            sets: HashSet::default(),
+            together: vec![[0; FACTS]; FACTS],
+            latest: 0,
+        }
+    }
+
     /// Records the traits of a step. Returns whether any three of them have a new combination of values.
     pub fn insert(&mut self, before: &Host, after: &Host) -> bool {
-        let traits = traits(before, after);
-        if self.summaries.contains(&traits) {
+        let facts = facts(before, after);
+        let all = facts.iter().fold(0, |all: Facts, fact| all | 1 << fact);
+        let latest = std::mem::replace(&mut self.latest, all);
+        if all == latest || !self.sets.insert(all) {
             return false;
         }
 
-        let count = traits.len();
-        self.triples
-            .resize(count * (count - 1) * (count - 2) / 6, 0);
+        // A new combination must have a fact that the latest step did not have.
+        let mut changed = facts.iter().filter(|fact| latest >> *fact & 1 == 0);
+        let is_new = changed.any(|first| {
+            let with_first = &self.together[*first];
+            facts.iter().any(|second| all & !with_first[*second] != 0)
+        });
 
-        // The value of the third trait selects one of four bits, and those of the first two say where these lie.
-        let third_bits: Vec<u64> = traits.iter().map(|value| 1 << value).collect();
-        let mut remaining = self.triples.as_mut_slice();
-        let mut new_bits = 0;
-        for first in 0..count {
-            for second in first + 1..count {
-                let offset = (traits[first] * VALUES + traits[second]) * VALUES;
-                let thirds = &third_bits[second + 1..];
-                let (triples, rest) = remaining.split_at_mut(thirds.len());
-                remaining = rest;
-
-                for (seen, bit) in triples.iter_mut().zip(thirds) {
-                    new_bits |= (bit << offset) & !*seen;
-                    *seen |= bit << offset;
+        if is_new {
+            for first in facts {
+                for second in facts {
+                    self.together[first][second] |= all;
                 }
             }
         }
-
-        self.summaries.insert(traits);
-        new_bits != 0
+        is_new
     }
 }
 
-/// Returns the traits of a server after a step, each below [`VALUES`].
-fn traits(before: &Host, after: &Host) -> Vec<usize> {
+/// Returns the number of one fact for each trait of a server after a step.
+fn facts(before: &Host, after: &Host) -> [usize; TRAITS] {
     let raft = after.raft();
-    let traits = [
+    let groups = [
         &of_step(before.raft(), raft)[..],
         &of_role(raft),
         &of_log(raft),
@@ -69,11 +82,11 @@ fn traits(before: &Host, after: &Host) -> Vec<usize> {
         &of_reads(after),
     ];
 
-    let mut traits = traits.concat();
-    for value in &mut traits {
-        *value = (*value).min(VALUES - 1);
+    let mut facts = [0; TRAITS];
+    for (position, value) in groups.into_iter().flatten().enumerate() {
+        facts[position] = position * VALUES + (*value).min(VALUES - 1);
     }
-    traits
+    facts
 }
 
 /// Returns 0 if neither condition holds, 1 or 2 if only the first or the second does, and 3 if both do.

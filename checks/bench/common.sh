@@ -49,24 +49,26 @@ fail() {
     exit 1
 }
 
-# timed COMMAND...: runs a search. Its output goes to the file `report`, and its times to the file `took`.
+# timed COMMAND...: runs a search under GNU time. Its output goes to the file `report`.
 timed() {
-    local TIMEFORMAT='%R %U %S'
-    { time "$@" >report 2>&1 || true; } 2>took
+    env time --quiet --format '%e %U %S %M' --output took "$@" >report 2>&1 || true
+}
+
+# costs: prints the seconds, the CPU seconds and the MiB of the last `timed` search.
+costs() {
+    awk '{ printf "%s %.2f %.0f\n", $1, $2 + $3, $4 / 1024 }' took
 }
 
 # row CELL...: one line of the table.
 row() {
-    printf '%-10s %-8s %12s %13s %6s %9s %9s %10s %8s %-10s %s\n' "$@"
+    printf '%-10s %-8s %12s %13s %6s %9s %9s %6s %10s %8s %-10s %s\n' "$@"
 }
 
 # result_row BOUNDS SEARCH STATES TRANSITIONS DEPTH BYTES EXHAUSTED FOUND: prints the line of the last
 # `timed` search.
 result_row() {
     local times
-    read -ra times < <(
-        awk -v states="$3" '{ printf "%s %.2f %.0f\n", $1, $2 + $3, states / ($2 + $3 + 0.001) }' took
-    )
+    read -ra times < <(costs | awk -v states="$3" '{ printf "%s %.0f\n", $0, states / ($2 + 0.001) }')
     row "${@:1:5}" "${times[@]}" "${@:6}"
     [[ -z $8 || $own_term_check == FALSE ]] || violated=yes
 }
@@ -77,7 +79,7 @@ table() {
     work=$(mktemp -d) violated=no
     trap 'rm -rf "$work"' EXIT
     cd "$work" || exit
-    row bounds search states transitions depth seconds 'cpu s' 'states/s' 'B/state' exhausted found
+    row bounds search states transitions depth seconds 'cpu s' MiB 'states/s' 'B/state' exhausted found
     if [[ -n $terms ]]; then
         run "$terms" "$timeouts" "${proposals:-0}"
     elif [[ $own_term_check == FALSE ]]; then

@@ -1,28 +1,61 @@
 #!/usr/bin/env bash
-# Shows that `check`, Spin and TLC count the same states, and that this is the count in README.md.
+# Prints the table of README.md, and shows that all tools count the states that are published there.
 # Usage: counts.sh CHECK JAR   (the program `check`, and tla2tools.jar)
 set -euo pipefail
 
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
-check=${1:?the program \`check\` is missing}
-jar=${2:?tla2tools.jar is missing}
+# shellcheck source=common.sh
+. "$here/common.sh"
+check=$(realpath "${1:?the program \`check\` is missing}")
+jar=$(realpath "${2:?tla2tools.jar is missing}")
 
-# Prints the number of states in the last row of a table of spin.sh or tlc.sh.
-states_in_table() { tail -n 1 | awk '{ print $5 }'; }
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+cd "$work"
+
+# by_script SCRIPT ARGUMENT...: prints the states, CPU seconds and MiB of spin.sh or tlc.sh.
+by_script() {
+    "$here/$1" "${@:2}" --terms "$terms" --timeouts "$timeouts" --proposals "$proposals" |
+        tail -n 1 | awk '{ print $5, $9, $10 }'
+}
+
+# by_check ARGUMENT...: prints the states, CPU seconds and MiB of `check`.
+by_check() {
+    timed "$check" run election --world 1 --max-term "$terms" --max-timeouts "$timeouts" \
+        --max-commands "$proposals" --threads 1 --quiet --write-out simple "$@"
+    grep -q '^VERIFIED' report || fail report "$name is not verified"
+    echo "$(cut -f 4 report) $(costs | cut -d ' ' -f 2,3)"
+}
+
+# counting TOOL RESULT: prints the cell of a tool that must count the published states.
+counting() {
+    local states seconds memory
+    read -r states seconds memory <<<"$2"
+    if [[ $states != "${published//,/}" ]]; then
+        echo "$name: $1 counts ${states:-no} states, and README.md $published" >&2
+        status=1
+    fi
+    printf ' %s s, %s MiB |' "$seconds" "$memory"
+}
 
 status=0
-for size in '2 2 0' '2 2 1' '3 3 0'; do
+echo '| bounds | states | `check` | Spin | TLC | stateright | `check`, reduced |'
+echo '|---|--:|--:|--:|--:|--:|--:|'
+for size in '2 2 0' '2 2 1' '3 3 0' '4 4 0'; do
     read -r terms timeouts proposals <<<"$size"
     name="T$terms E$timeouts P$proposals"
-    bounds=(--terms "$terms" --timeouts "$timeouts" --proposals "$proposals")
+    published=$(awk -F '|' -v name=" $name " '$2 == name { gsub(/ /, "", $3); print $3; exit }' "$here/README.md")
 
-    published=$(awk -F '|' -v name=" $name " '$2 == name { gsub(/[ ,]/, "", $3); print $3; exit }' "$here/README.md")
-    of_spin=$("$here/spin.sh" "${bounds[@]}" | states_in_table)
-    of_tlc=$("$here/tlc.sh" --jar "$jar" "${bounds[@]}" | states_in_table)
-    of_check=$("$check" run election --world 1 --max-term "$terms" --max-timeouts "$timeouts" \
-        --max-commands "$proposals" --reduce dead --symmetry off --quiet --write-out simple | cut -f 4)
-
-    echo "$name: README $published, check $of_check, Spin $of_spin, TLC $of_tlc"
-    [[ $of_check == "$published" && $of_spin == "$published" && $of_tlc == "$published" ]] || status=1
+    printf '| %s | %s |' "$name" "$published"
+    counting check "$(by_check --reduce dead --symmetry off)"
+    counting Spin "$(by_script spin.sh)"
+    # The other two would need too much time and memory for the last size.
+    if ((terms < 4)); then
+        counting TLC "$(by_script tlc.sh --jar "$jar")"
+        counting stateright "$(by_check --engine stateright-bfs)"
+    else
+        printf ' | |'
+    fi
+    by_check | awk '{ printf " %s s, %s MiB, %s states |\n", $2, $3, $1 }'
 done
 exit $status

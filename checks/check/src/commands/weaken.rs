@@ -126,7 +126,7 @@ fn write_gallery(dir: &Path, traces: &[Trace]) -> Result<(), Failure> {
 
         let saved = text::read(&path).unwrap_or_default();
         if saved != gallery::trace(name)? && written::exists(&path) {
-            if without_statistics(&saved).eq(without_statistics(&new)) {
+            if without_durations(&saved).eq(without_durations(&new)) {
                 continue;
             }
             return Err(Failure::data(format!(
@@ -140,7 +140,10 @@ fn write_gallery(dir: &Path, traces: &[Trace]) -> Result<(), Failure> {
     files.iter().try_for_each(|(path, text)| write(path, text))
 }
 
-/// Returns the lines of a trace that are the same in every search. The one about the search itself has its duration.
-fn without_statistics(trace: &str) -> impl Iterator<Item = &str> {
-    trace.lines().filter(|line| !line.starts_with("found "))
+/// Returns the lines of a trace without the durations of its searches, which differ from run to run.
+fn without_durations(trace: &str) -> impl Iterator<Item = &str> {
+    trace.lines().map(|line| match line.rsplit_once(" · ") {
+        Some((rest, last)) if last.ends_with(" s") => rest,
+        _ => line,
+    })
 }

@@ -706,7 +706,7 @@ const WRONG: &[(&str, &str, Option<Weakening>, Rename)] = &[
         None,
         |renaming, server| {
             let mut renamed = renaming.server(server);
-            renamed.disk.voted_for = server.disk.voted_for;
+            renamed.disk_mut().voted_for = server.disk.voted_for;
             renamed
         },
     ),
@@ -761,7 +761,7 @@ const WRONG: &[(&str, &str, Option<Weakening>, Rename)] = &[
         None,
         |renaming, server| {
             let renamed = renaming.server(server);
-            let (raft, _) = Raft::recover(renamed.raft().config().clone(), renamed.disk.clone());
+            let (raft, _) = Raft::recover(renamed.raft().config().clone(), (*renamed.disk).clone());
             Server {
                 driver: Driver::resume(raft),
                 ..renamed

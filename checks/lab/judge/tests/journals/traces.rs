@@ -59,7 +59,7 @@ impl RecordedReplay {
             let crashed = self.running.remove(&id).unwrap();
             self.killed
                 .insert((id, crashed.server.journal.incarnation()));
-            return self.start(id, after.disk.clone());
+            return self.start(id, Durable::clone(&after.disk));
         }
 
         // Translate the event into inputs of the core. In the model, one event fires the retry timers of all followers.

@@ -7,7 +7,7 @@
 use std::iter::zip;
 use std::sync::LazyLock;
 
-use raftlab_actors::{Bounds, NetworkKind, Property, RaftModel, Server, Setup, State};
+use raftlab_actors::{Bounds, NetworkKind, Property, RaftModel, Server, Setup, State, label};
 use raftlab_search::{SearchResult, search};
 use raftlab_traces::browse;
 use raftlab_traces::execution::{Execution, Transition};
@@ -198,9 +198,8 @@ impl Game {
     pub fn hint(&self, cancel: &Cancel) -> Result<Hint, Refused> {
         let result = self.search(self.execution.last(), cancel)?;
         if let Some(violation) = result.violation {
-            let steps = violation.execution.steps.into_iter();
             return Ok(Hint::Open {
-                steps: steps.map(|step| step.label).collect(),
+                steps: violation.actions.iter().map(label).collect(),
             });
         }
 

@@ -129,7 +129,11 @@ pub fn violation(
     })?;
 
     let execution = match &result.violation {
-        Some(violation) => show(Some(entry), &browse::model(setup), &violation.execution),
+        Some(violation) => show(
+            Some(entry),
+            &browse::model(setup),
+            &Execution::of_violation(violation),
+        ),
         None => counterexample(rule)?,
     };
     Ok(Searched {

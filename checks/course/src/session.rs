@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use raftlab_common::{Failure, exit};
 use raftlab_judge::journals::Options;
-use raftlab_monitoring::Span;
 use raftlab_runner::cluster::Cluster;
+use raftlab_runner::monitoring::Span;
 use raftlab_runner::record::Samples;
 use raftlab_runner::report::replay;
 use raftlab_runner::simulated::{self, Limits};

@@ -6,7 +6,7 @@
 
 use std::cell::RefCell;
 
-use raftlab_engine::{CATCHER, panic_message};
+use raftlab_common::panics::{CATCHER, panic_message};
 
 use crate::{Call, Cancel, Question, Refused};
 

@@ -4,6 +4,7 @@
 //! judged as any other. A failure is shrunk, and written as a scenario file that repeats it exactly.
 //! Each seed also tests the state machine alone ([`store`]), and one replica alone ([`one_replica`]).
 
+pub mod one_replica;
 pub mod store;
 pub mod trial;
 
@@ -12,11 +13,11 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use clap::Args;
-use raftlab_actors::{HostBug, Weakening, catch_panic, located_panic_message};
+use raftlab_actors::{HostBug, Weakening};
 use raftlab_common::format::grouped;
 use raftlab_common::os::quoted;
+use raftlab_common::panics::{catch_panic, located_panic_message};
 use raftlab_common::{Failure, Verdict, exit};
-use raftlab_runner::one_replica::{self, WITNESSES, Walk};
 use raftlab_runner::simulated::host_bugs::simulated;
 use raftlab_runner::simulated::spec;
 use raftlab_scenario::Scenario;
@@ -28,6 +29,7 @@ use raftlab_terminal::{Common, Shard};
 use raftlab_traces::gallery::{self, Counterexample};
 use rayon::prelude::*;
 
+use self::one_replica::{WITNESSES, Walk};
 use self::trial::{Problem, Trial, shrink};
 use crate::commands::random_seed;
 use crate::commands::settings::Settings;

@@ -3,9 +3,9 @@
 use raftlab::live::processes::etcd::client::read_error;
 use raftlab::live::processes::etcd::flags::translate;
 use raftlab::live::processes::etcd::log::{LogReader, refused_member};
+use raftlab_api::event::EventKind;
+use raftlab_api::role::RoleReason;
 use raftlab_core::ServerId;
-use raftlab_replica::telemetry::event::EventKind;
-use raftlab_replica::telemetry::role::RoleReason;
 
 #[test]
 fn only_an_error_that_precedes_the_proposal_is_a_refusal() {

@@ -1,8 +1,8 @@
 //! Link faults between server processes.
 
 use raftlab::live::processes::udp::links::Links;
+use raftlab_api::chaos::{ChaosRequest, Direction, LinkFault};
 use raftlab_core::ServerId;
-use raftlab_replica::faults::chaos::{ChaosRequest, Direction, LinkFault};
 
 const CUT: LinkFault = LinkFault {
     cut: true,

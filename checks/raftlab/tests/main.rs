@@ -9,6 +9,7 @@ mod evidence;
 mod hostile;
 mod journals;
 mod links;
+mod one_replica;
 mod ports;
 mod random;
 mod serve;

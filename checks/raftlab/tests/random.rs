@@ -3,9 +3,9 @@
 use std::path::Path;
 use std::time::Duration;
 
+use raftlab::random::one_replica::WITNESSES;
 use raftlab::random::trial::{Problem, Trial, shrink};
 use raftlab::random::{Tally, store};
-use raftlab_runner::one_replica::WITNESSES;
 use raftlab_runner::report::Check;
 use raftlab_runner::{Report, Setup, Verdict, simulate};
 use raftlab_scenario::Scenario;

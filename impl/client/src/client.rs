@@ -31,10 +31,8 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use raftlab_replica::api::{
-    Code, Consistency, KvRequest, MemberRequest, Members, Opened, SessionRequest,
-};
-use raftlab_replica::api::{Swapped, Value, Written};
+use raftlab_api::{Code, Consistency, KvRequest, MemberRequest, Members, Opened, SessionRequest};
+use raftlab_api::{Swapped, Value, Written};
 use raftlab_workload::retry::Retry;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::SeedableRng;
@@ -43,7 +41,7 @@ use tokio::time::Instant;
 
 use self::connection::Connection;
 pub use self::connection::{HttpRequest, ReadError, Stream};
-pub(crate) use self::endpoints::resolve;
+pub use self::endpoints::resolve;
 pub use self::endpoints::{EndpointError, endpoints};
 pub use self::events::Events;
 pub use self::outcome::{Reason, RequestError};

@@ -5,10 +5,10 @@ use std::io::{BufRead, BufReader, Write as _};
 use std::net::{SocketAddr, TcpListener};
 use std::time::Duration;
 
+use raftlab_api::{Code, Consistency, KvRequest, MemberRequest, SessionRequest};
 use raftlab_client::client::{
     Client, FailureObserver, Options, Reason, RequestError, ServerHandle,
 };
-use raftlab_replica::api::{Code, Consistency, KvRequest, MemberRequest, SessionRequest};
 
 use crate::stub::{Cluster, Fault};
 

@@ -4,10 +4,10 @@ use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 
 use clap::Parser;
-use raftlab_client::commands::{Cli, execute};
+use raftlab::client::{Cli, execute};
+use raftlab_api::Code;
 use raftlab_common::exit;
 use raftlab_core::{Entry, Index, LogId, Payload, ServerId, Term, Write};
-use raftlab_replica::api::Code;
 use raftlab_replica::storage::disk::Directory;
 use raftlab_replica::storage::wal::{Identity, Wal};
 use raftlab_replica::store::{self, Operation};

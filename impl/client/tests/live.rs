@@ -3,7 +3,7 @@
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use raftlab_replica::faults::chaos::ChaosRequest;
+use raftlab_api::chaos::ChaosRequest;
 use raftlab_replica::network::wire::Key;
 use raftlab_testing::wording;
 use raftlab_workload::load::{Mix, Plan};

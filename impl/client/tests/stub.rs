@@ -9,12 +9,12 @@ use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::thread;
 
-use raftlab_replica::api::{
+use raftlab_api::event::{Event, EventKind};
+use raftlab_api::role::Role;
+use raftlab_api::{
     Code, ErrorDocument, KvRequest, Member, MemberRequest, Members, PeerStatus, SessionRequest,
     Standing, StatusDocument,
 };
-use raftlab_replica::telemetry::event::{Event, EventKind};
-use raftlab_replica::telemetry::role::Role;
 
 /// Failure of one request to `/v1/kv` or `/v1/members`.
 #[derive(Clone, Debug, PartialEq)]

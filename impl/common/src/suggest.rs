@@ -14,6 +14,11 @@ struct Candidate<'a> {
 
 /// Returns up to three of `names` that resemble `typed`, the most similar first.
 pub fn similar<'a>(typed: &str, names: impl IntoIterator<Item = &'a str>) -> Vec<&'a str> {
+    most_similar(typed, &mut names.into_iter())
+}
+
+/// Does the work of [`similar`], and is compiled only once.
+fn most_similar<'a>(typed: &str, names: &mut dyn Iterator<Item = &'a str>) -> Vec<&'a str> {
     let typed = typed.to_lowercase();
     let mut candidates = Vec::new();
     for name in names {

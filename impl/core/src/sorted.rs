@@ -153,10 +153,16 @@ impl<T> Deref for Set<T> {
 impl<T: Ord> FromIterator<T> for Set<T> {
     fn from_iter<I: IntoIterator<Item = T>>(items: I) -> Set<T> {
         let mut set = Set::new();
-        for item in items {
-            set.insert(item);
-        }
+        set.extend(items);
         set
+    }
+}
+
+impl<T: Ord> Extend<T> for Set<T> {
+    fn extend<I: IntoIterator<Item = T>>(&mut self, items: I) {
+        for item in items {
+            self.insert(item);
+        }
     }
 }
 
@@ -215,6 +221,8 @@ impl<T: fmt::Debug> fmt::Debug for Set<T> {
 
 impl<K: fmt::Debug, V: fmt::Debug> fmt::Debug for Map<K, V> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_map().entries(self.keys().zip(self.values())).finish()
+        f.debug_map()
+            .entries(self.keys().zip(self.values()))
+            .finish()
     }
 }

@@ -2,7 +2,7 @@
 //!
 //! | module | contents |
 //! |---|---|
-//! | [`chaos`] | the faults that can be injected into a running server |
+//! | [`chaos`] | faulty links of a running server, and the counters of all faults |
 //! | [`clock`] | a clock that faults can distort |
 //! | [`queue`] | events that are due later, such as delayed datagrams |
 

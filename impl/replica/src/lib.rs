@@ -20,13 +20,12 @@
 //!
 //! | module | contents |
 //! |---|---|
-//! | [`replica`] | the server: driver, state machine, waiting clients, and the settings of the protocol |
+//! | [`replica`] | the server: driver, state machine, and waiting clients |
 //! | [`store`] | the state machine: keys, values, client sessions, and their quota |
 //! | [`storage`] | write-ahead log, snapshot files, and the disk below them |
 //! | [`network`] | datagrams, and the exchange with peers |
-//! | [`telemetry`] | status, events, metrics, and the journal |
+//! | [`telemetry`] | status, metrics, and the journal |
 //! | [`faults`] | fault injection |
-//! | [`api`] | request and response bodies of the HTTP API |
 //! | [`audit`] | comparisons of derived state with its definition, for the simulator |
 //!
 //! # Invariants
@@ -37,9 +36,8 @@
 //! - Invalid input from a disk or the network is rejected with a reason. It never causes a panic.
 //!
 //! Threads, UDP and HTTP are in `raftlab-server`. Its documentation also lists the
-//! [limits](../raftlab_server/index.html#limits) of a server. The client is in `raftlab-client`.
+//! [limits](../raftlab_server/index.html#limits) of a server. The client is in `raftlab-client`, and what both share in [`raftlab_api`].
 
-pub mod api;
 pub mod audit;
 pub mod faults;
 pub mod network;

@@ -4,8 +4,6 @@
 //! |---|---|
 //! | [`endpoint`] | admission, greetings, addresses, lost and overtaken datagrams |
 //! | [`wire`] | format of the datagrams |
-//! | [`peers`] | names and addresses of the servers |
 
 pub mod endpoint;
-pub mod peers;
 pub mod wire;

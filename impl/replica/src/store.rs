@@ -21,6 +21,7 @@ use std::collections::BTreeSet;
 use std::num::NonZeroUsize;
 use std::sync::Arc;
 
+use raftlab_api::peers::Peers;
 use raftlab_core::{
     Entry, Index, LogId, Payload, Request, ServerId, SessionId, SessionOutcome, Sessions,
 };
@@ -28,7 +29,6 @@ use raftlab_core::{
 pub use self::command::{Bytes, Command, FoundingId, Malformed, MemberChange, Operation, Response};
 use self::shard::Shard;
 pub use self::stream::{RestoreError, Summary};
-use crate::network::peers::Peers;
 
 const SHARDS: usize = 256;
 

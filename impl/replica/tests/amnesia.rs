@@ -1,7 +1,7 @@
 //! Who may accuse a server of having lost data, and whom a new server believes.
 
+use raftlab_api::peers::Address;
 use raftlab_core::{Membership, ServerId, Span, Time, Timing, Voters};
-use raftlab_replica::network::peers::Address;
 use raftlab_replica::network::wire::{Announcement, Codec, Content, Header, Key, Part, Received};
 use raftlab_replica::storage::amnesia::{AmnesiaGuard, Claims, GuardError, WriteId};
 use raftlab_replica::storage::disk::MemoryDisk;

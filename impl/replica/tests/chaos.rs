@@ -1,9 +1,8 @@
 //! Faults of links, and requests that inject faults.
 
+use raftlab_api::chaos::{ChaosRequest, Direction, LinkFault};
 use raftlab_core::ServerId;
-use raftlab_replica::faults::chaos::{
-    ChaosRequest, Delivery, Direction, Fault, FaultCounters, LinkFault, Links,
-};
+use raftlab_replica::faults::chaos::{Delivery, Fault, FaultCounters, Links};
 
 const PEER: ServerId = ServerId(2);
 

@@ -5,15 +5,15 @@ use std::net::SocketAddr;
 
 use proptest::collection::vec;
 use proptest::prelude::*;
+use raftlab_api::peers::Peers;
+use raftlab_api::protocol::Protocol;
 use raftlab_core::{
     Body, Command, Config, Durable, Entry, Index, LogId, Message, Payload, ServerId, Term, Time,
     Voters,
 };
 use raftlab_replica::network::endpoint::{Datagram, Effects, Endpoint};
-use raftlab_replica::network::peers::Peers;
 use raftlab_replica::network::wire::{Content, Part, Received};
 use raftlab_replica::replica::Replica;
-use raftlab_replica::replica::protocol::Protocol;
 use raftlab_replica::storage::amnesia::AmnesiaGuard;
 use raftlab_replica::storage::disk::MemoryDisk;
 use raftlab_replica::storage::wal::{Identity, Wal};

@@ -5,11 +5,11 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use raftlab_api::protocol::Protocol;
 use raftlab_core::{
     Body, Change, Command, Config, DiskIo, Durable, Features, Index, Input, Lease, Limits, LogId,
     Message, Part, Raft, ReadId, ReadMode, Round, ServerId, Span, Term, Time, Timer, Voters,
 };
-use raftlab_replica::replica::protocol::Protocol;
 use raftlab_replica::replica::{Observer, Replica, ReplicaInput};
 use raftlab_replica::storage::wal::Identity;
 use raftlab_replica::store::Store;

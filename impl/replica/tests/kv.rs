@@ -4,8 +4,8 @@ use std::num::NonZeroUsize;
 
 use proptest::collection::vec;
 use proptest::prelude::*;
+use raftlab_api::peers::{Address, Peers};
 use raftlab_core::{Entry, Index, LogId, Payload, Request, Sequence, ServerId, SessionId, Term};
-use raftlab_replica::network::peers::{Address, Peers};
 use raftlab_replica::store::{
     Applied, Bytes, Command, MemberChange, Operation, Response, RestoreError, Store,
 };

@@ -1,7 +1,7 @@
 //! Parsing of the list of servers.
 
+use raftlab_api::peers::{Address, HostPort, Peers};
 use raftlab_core::ServerId;
-use raftlab_replica::network::peers::{Address, HostPort, Peers};
 use raftlab_replica::store::{Command, MemberChange};
 use raftlab_testing::wording;
 

@@ -20,10 +20,10 @@ use std::thread;
 use std::time::Duration;
 
 use clap::Parser;
+use raftlab_api::event::EventKind;
 use raftlab_common::{Failure, exit, os};
 use raftlab_core::{ServerId, Term};
 use raftlab_replica::network::wire::cluster_id;
-use raftlab_replica::telemetry::event::EventKind;
 use tokio::sync::oneshot;
 use tracing::info;
 use tracing_appender::non_blocking::{NonBlocking, NonBlockingBuilder};

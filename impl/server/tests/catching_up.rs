@@ -2,7 +2,7 @@
 
 use std::io::{Seek, SeekFrom, Write};
 
-use raftlab_replica::faults::chaos::{ChaosRequest, DiskFault};
+use raftlab_api::chaos::{ChaosRequest, DiskFault};
 use raftlab_testing::wording;
 use serde_json::json;
 
@@ -87,7 +87,7 @@ fn a_server_that_was_removed_while_it_was_down_is_told() {
     let mut cluster = Cluster::start("removed", &[]);
     put(&cluster, 0);
     cluster.kill(2);
-    let remove = raftlab_replica::api::MemberRequest::Remove {
+    let remove = raftlab_api::MemberRequest::Remove {
         server: "n3".into(),
     };
     cluster.request("/v1/members", &json!(remove).to_string());

@@ -3,8 +3,8 @@
 use std::fs;
 use std::path::PathBuf;
 
+use raftlab_api::chaos::{ChaosRequest, Direction, LinkFault};
 use raftlab_common::os::{self, Signal};
-use raftlab_replica::faults::chaos::{ChaosRequest, Direction, LinkFault};
 use raftlab_replica::storage::wal::segment_number;
 use serde_json::json;
 

@@ -6,18 +6,19 @@ use std::sync::atomic::Ordering;
 use std::sync::mpsc::channel;
 use std::time::{Duration, Instant};
 
+use raftlab_api::chaos::{ChaosRequest, DiskFault};
+use raftlab_api::event::EventKind;
+use raftlab_api::peers::{Address, Peers};
+use raftlab_api::protocol::Settings;
+use raftlab_api::role::Role;
 use raftlab_core::{
     Compaction, Config, DiskIo, Features, Request, Sequence, ServerId, SessionId, Span, Timing,
     Voters,
 };
-use raftlab_replica::faults::chaos::{ChaosRequest, DiskFault};
-use raftlab_replica::network::peers::{Address, Peers};
 use raftlab_replica::network::wire::{Key, KeyError};
-use raftlab_replica::replica::{self, Reply, Settings};
+use raftlab_replica::replica::{self, Reply};
 use raftlab_replica::store::quota::Quota;
 use raftlab_replica::store::{Applied, Bytes, Command, Operation};
-use raftlab_replica::telemetry::event::EventKind;
-use raftlab_replica::telemetry::role::Role;
 use raftlab_server::process::{Handle, Options, Process, StartError};
 use raftlab_testing::wording;
 

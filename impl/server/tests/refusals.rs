@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use raftlab_replica::api::{Code, ErrorDocument};
+use raftlab_api::{Code, ErrorDocument};
 use serde_json::{Value, json};
 
 use crate::support::{Cluster, free_udp, wait_for};

@@ -12,13 +12,12 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use raftlab_api::protocol::Settings;
 use raftlab_core::{
     Batch, Compaction, Config, DiskIo, Durable, Input, Message, ServerId, Span, Time, Timing,
     Voters,
 };
-use raftlab_replica::replica::{
-    Output, Replica, ReplicaInput, Reply, Request, RequestId, Settings,
-};
+use raftlab_replica::replica::{Output, Replica, ReplicaInput, Reply, Request, RequestId};
 use raftlab_replica::storage::disk::MemoryDisk;
 use raftlab_replica::storage::snapshots::{self, Done, Job, Snapshots};
 use raftlab_replica::storage::wal::Identity;

@@ -21,8 +21,8 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use foldhash::quality::FixedState;
+use raftlab_common::panics::{catch_panic, located_panic_message};
 use raftlab_core::{Config, Driver, Durable, Index, Message, Role, ServerId, Time, Voters, Write};
-use raftlab_engine::{catch_panic, located_panic_message};
 
 pub(crate) use self::actor::FAULT;
 pub use self::actor::{actor_id, server_id};

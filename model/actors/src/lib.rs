@@ -41,7 +41,7 @@
 //! | `coverage.rs` | sets of those features, and the situations that are worth looking for in a world |
 //! | `weakening.rs`, `host_bug.rs` | ways to break Raft on purpose, which show that the properties can fail |
 //! | `dead.rs`, `symmetry.rs`, `term_order.rs` | three reductions of the state space; `adapter/shortcuts.rs` has two more |
-//! | `engine.rs`, `meters.rs` | the connection to `raftlab-engine`; counters of a search |
+//! | `violation.rs`, `meters.rs` | the result of a search that finds something; counters of a search |
 //!
 //! # Ghost variables
 //!
@@ -61,11 +61,10 @@
 mod adapter;
 mod allowed;
 mod bounds;
-mod budgets;
+pub mod budgets;
 mod condition;
 mod coverage;
 mod dead;
-mod engine;
 mod event;
 pub mod features;
 mod host_bug;
@@ -82,13 +81,13 @@ mod state;
 mod state_machine;
 mod symmetry;
 mod term_order;
+mod violation;
 mod weakening;
 pub mod witness;
 
 pub use adapter::{ServerActor, StepOutput, actor_id, server_id};
 pub use allowed::Allowed;
 pub use bounds::{Bounds, BoundsPart, Disk, FEATURES, NetworkKind, ParseBoundsError};
-pub use budgets::UnreachedBound;
 pub use condition::{Advance, Closeness, Condition, LastStep, Moment, Progress};
 pub use coverage::{FeaturePairs, FeatureSet};
 pub use dead::{Kept, Lifetime};
@@ -104,7 +103,6 @@ pub use property::{
     Timeouts, Tolerates, core_at_crash, draw_faults, restart_meets_obligations, slug, stuck,
     timer_name,
 };
-pub use raftlab_engine::{catch_panic, located_panic_message, panic_message};
 pub use raftlab_proof::{ConfigScan, ProofObligation};
 pub use server::{
     AppliedHistory, Clock, CommitQuorum, Ghosts, Group, Misapplied, Observed, Server, StaleRead,
@@ -112,8 +110,9 @@ pub use server::{
 };
 pub use snapshot::{ENTRY_BYTES, Received, decode as decode_state, encode as encode_state};
 pub use spec::{DrawInput, INPUT_KINDS, InputGenerator, RoleWeights, is_dead};
-pub use state::{RaftModel, Setup, State, action, at, label};
+pub use state::{RaftModel, Setup, State, WATCHED_MAX, action, at, label};
 pub use state_machine::{StateMachine, value};
 pub use symmetry::Renaming;
+pub use violation::Violation;
 pub use weakening::Weakening;
 pub use witness::{Seen, WITNESSES, Witness};

@@ -217,7 +217,8 @@ impl Counters {
         self.depth.fetch_max(depth, Ordering::Relaxed);
     }
 
-    pub(crate) fn note_spent(&self, spent: &[u32]) {
+    /// Records the counters of the bounds in a state that the search has reached.
+    pub fn note_spent(&self, spent: &[u32]) {
         for (highest, used) in self.spent.iter().zip(spent) {
             if *used > highest.load(Ordering::Relaxed) {
                 highest.fetch_max(*used, Ordering::Relaxed);

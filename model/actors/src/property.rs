@@ -23,7 +23,7 @@ pub use self::liveness::{
 };
 pub use self::obligations::{core_at_crash, restart_meets_obligations};
 use crate::allowed::Allowed;
-use crate::condition::{Condition, LastStep};
+use crate::condition::{Condition, LastStep, Moment};
 use crate::main_properties::{
     CURRENT_TERM_COMMIT_RULE, ELECTION_SAFETY, LEADER_COMPLETENESS, SINGLE_STEP_MEMBERSHIP,
 };
@@ -165,7 +165,7 @@ pub const PROOF_OBLIGATIONS: &str = "the proof obligations";
 
 /// Properties that apply to every search: the five of Figure 3 in the Raft paper, then the invariants that they follow
 /// from.
-pub const PROPERTIES: &[Property] = &[
+pub static PROPERTIES: &[Property] = &[
     ELECTION_SAFETY,
     Property {
         name: "Leader Append-Only",
@@ -418,7 +418,7 @@ pub const PROPERTIES: &[Property] = &[
 /// It would be too strict to require that majorities of all current configurations overlap. A server that has not
 /// heard of a change still uses the old configuration, whose majorities may be disjoint from those of the latest one.
 /// What must never happen is that both can elect a leader.
-pub const MEMBERSHIP: &[Property] = &[
+pub static MEMBERSHIP: &[Property] = &[
     Property {
         name: "electing quorums overlap",
         class: Class::Invariant,
@@ -450,7 +450,7 @@ pub const MEMBERSHIP: &[Property] = &[
 ];
 
 /// Additional property if logs are compacted.
-pub const COMPACTION: &[Property] = &[Property {
+pub static COMPACTION: &[Property] = &[Property {
     name: "snapshots match the state machine",
     class: Class::Invariant,
     section: "§7",
@@ -461,7 +461,7 @@ pub const COMPACTION: &[Property] = &[Property {
 }];
 
 /// Additional properties if clients retry commands. Only then do servers have a state machine.
-pub const SESSIONS: &[Property] = &[
+pub static SESSIONS: &[Property] = &[
     Property {
         name: "exactly once",
         class: Class::Guarantee,
@@ -591,6 +591,37 @@ impl Property {
             return Err(self.statement.into());
         }
         Ok(())
+    }
+
+    /// Returns the name under which its violation by these `servers` is reported: its own, or that of the broken proof
+    /// obligation if it stands for all of them.
+    pub fn name_in(&self, servers: &[&Server]) -> &'static str {
+        let mut violations = servers
+            .iter()
+            .filter_map(|server| server.violation.as_ref());
+        let obligation = violations.find_map(|violation| violation.obligation);
+        obligation
+            .filter(|_| self.name == PROOF_OBLIGATIONS)
+            .unwrap_or(self.name)
+    }
+
+    /// Returns how an execution violates the property after its last step, or `None` if it does not. `moment` returns
+    /// the state after any number of these `steps`.
+    pub fn violation_after<'a>(
+        &self,
+        steps: usize,
+        moment: &dyn Fn(usize) -> Moment<'a>,
+    ) -> Option<String> {
+        if let Check::Never(condition) = self.check
+            && condition.needs_history()
+        {
+            let history: Vec<_> = (0..=steps).map(moment).collect();
+            return condition
+                .is_met_after(&history)
+                .then(|| self.statement.into());
+        }
+        let Moment { servers, step } = moment(steps);
+        self.holds_after(step, &servers).err()
     }
 
     /// Returns the result of a step property, which the servers have stored.

@@ -33,8 +33,8 @@ use crate::symmetry::Renaming;
 use crate::weakening::Weakening;
 use crate::witness::Witness;
 
-/// Maximum number of situations that a search can look for. The engine needs up to four of its places for properties.
-const WATCHED_MAX: usize = raftlab_engine::PROPERTIES_MAX - 4;
+/// Maximum number of situations that a search can look for.
+pub const WATCHED_MAX: usize = 28;
 
 /// The world to search, and what to look for.
 #[derive(Clone, Debug)]
@@ -87,16 +87,14 @@ pub struct Setup {
 /// The stateright model of a [`Setup`].
 #[derive(Clone)]
 pub struct RaftModel {
-    pub(crate) inner: ActorModel<ServerActor>,
-    pub(crate) setup: Arc<Setup>,
+    inner: ActorModel<ServerActor>,
+    setup: Arc<Setup>,
     /// Maximum of each counter in `State::spent`, such as the number of crashes.
-    pub(crate) limits: Arc<[u32]>,
+    limits: Arc<[u32]>,
     /// Properties to check.
     judged: Arc<[&'static Property]>,
     /// True if dead messages are removed from the network.
-    pub(crate) removes_dead: bool,
-    /// True if the world can be searched in term order.
-    pub(crate) has_term_order: bool,
+    removes_dead: bool,
     counters: Arc<Counters>,
     /// Messages that a search must keep: those of the setup, and the dropped ones that had an effect in their test.
     must_keep: Arc<Mutex<Kept>>,
@@ -220,7 +218,7 @@ impl Setup {
     }
 
     /// Returns whether `message`, on its way from `from` to `server`, is dead and not kept.
-    pub(crate) fn drops(&self, server: &Server, from: ServerId, message: &Message) -> bool {
+    pub fn drops(&self, server: &Server, from: ServerId, message: &Message) -> bool {
         crate::is_dead(server, from, message) && !self.kept.contains(server, message)
     }
 
@@ -323,7 +321,6 @@ impl RaftModel {
             removes_dead: setup.removes_dead(),
             counters: Arc::new(counters),
             limits: limits.into(),
-            has_term_order: setup.why_not_in_term_order().is_none(),
             must_keep: Arc::new(Mutex::new(setup.kept.clone())),
             setup: setup.into(),
         }
@@ -365,7 +362,7 @@ impl RaftModel {
     }
 
     /// Records that `message` was dropped, but has an effect on `server`.
-    pub(crate) fn keep(&self, server: &Server, message: &Message) {
+    pub fn keep(&self, server: &Server, message: &Message) {
         let mut must_keep = self
             .must_keep
             .lock()
@@ -376,6 +373,16 @@ impl RaftModel {
     /// Returns the setup of this model.
     pub fn setup(&self) -> &Setup {
         &self.setup
+    }
+
+    /// Returns the model that this one wraps, which knows no bounds.
+    pub fn actor_model(&self) -> &ActorModel<ServerActor> {
+        &self.inner
+    }
+
+    /// Returns the maximum of each [counter of the bounds](budgets).
+    pub fn limits(&self) -> &[u32] {
+        &self.limits
     }
 
     /// Returns the counters of the search.
@@ -521,20 +528,21 @@ impl RaftModel {
     }
 
     /// Returns the index of the last acknowledged command, if a server's step from `before` to `after` has raised it.
-    pub(crate) fn acknowledges(&self, before: &Server, after: &Server) -> Option<u32> {
+    pub fn acknowledges(&self, before: &Server, after: &Server) -> Option<u32> {
         budgets::acknowledged(&self.setup.bounds, before, after)
     }
 
     /// Checks the judged property with this index. Returns false if stateright should report `state` as a violation.
-    fn check<const INDEX: usize>(&self, state: &State) -> bool {
-        if self.judged[INDEX].passes(&state.servers(), &self.setup.allowed) {
+    #[inline(never)]
+    fn check(&self, index: usize, state: &State) -> bool {
+        if self.judged[index].passes(&state.servers(), &self.setup.allowed) {
             // stateright's simulation starts new random walks until it discovers something. To stop it, report a
             // discovery. The counters still show that no property was violated.
             let is_random_walk = self.setup.only_changes && self.setup.first_only;
             return !(is_random_walk && self.counters.is_stopped());
         }
 
-        let is_first = self.counters.note_violation(INDEX, state.depth);
+        let is_first = self.counters.note_violation(index, state.depth);
         if !self.setup.first_only {
             return false;
         }
@@ -614,13 +622,22 @@ impl Model for RaftModel {
 /// so its position is a constant of the function. The functions after the last property are never called.
 fn check_functions() -> [fn(&RaftModel, &State) -> bool; 64] {
     macro_rules! checks {
-        ($($index:literal)*) => { [$(RaftModel::check::<$index>),*] };
+        ($($index:literal)*) => { [$(|model, state| model.check($index, state)),*] };
     }
     checks!(0 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16 17 18 19 20 21 22 23 24 25 26 27 28 29 30 31
         32 33 34 35 36 37 38 39 40 41 42 43 44 45 46 47 48 49 50 51 52 53 54 55 56 57 58 59 60 61 62 63)
 }
 
 impl State {
+    /// Returns the server called `id`.
+    ///
+    /// # Panics
+    ///
+    /// Panics if the world has no such server.
+    pub fn server(&self, id: ServerId) -> &Server {
+        &self.inner.actor_states[usize::from(actor_id(id))]
+    }
+
     /// Returns the servers, starting with `n1`.
     pub fn servers(&self) -> Vec<&Server> {
         self.inner

@@ -12,6 +12,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+use raftlab_common::sort::sort_short_by_key;
 use raftlab_core::{Command, Config, Message, Names, ServerId};
 use smallvec::SmallVec;
 use stateright::actor::{Envelope, Id, Network, Timers};
@@ -126,7 +127,7 @@ impl<'a> Renaming<'a> {
     pub fn permuted<T>(&self, items: impl IntoIterator<Item = T>) -> Vec<T> {
         let mut placed: Vec<_> = self.new.iter().zip(items).collect();
         assert_eq!(placed.len(), self.new.len(), "one item per server");
-        placed.sort_by_key(|(new, _)| **new);
+        sort_short_by_key(&mut placed, |(new, _)| **new);
         placed.into_iter().map(|(_, item)| item).collect()
     }
 }

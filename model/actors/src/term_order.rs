@@ -1,6 +1,6 @@
 //! Term order: the search explores one term after another, and forgets the earlier ones.
 //!
-//! [`Terms`] has the general argument, and the premises that the engine checks. This file has the rest of the argument
+//! The engine's trait `Terms` has the general argument, and the premises that the engine checks. This file has the rest of the argument
 //! for Raft. `model/suites/tests/reductions.rs` compares the search with the full one.
 //!
 //! # What is forgotten
@@ -36,14 +36,13 @@
 use std::borrow::Cow;
 
 use raftlab_core::{Body, Message, ServerId, Term};
-use raftlab_engine::Terms;
-use stateright::actor::{Id, Out};
+use stateright::actor::Out;
 
 use crate::adapter::ServerActor;
 use crate::bounds::{Disk, NetworkKind};
 use crate::event::Event;
 use crate::server::Server;
-use crate::state::{RaftModel, Setup};
+use crate::state::Setup;
 use crate::witness::{LEADER_REELECTED, Seen, TWO_LEADERS_AT_ONCE};
 
 /// Sender of the message that tells a new term. No server has this name.
@@ -97,6 +96,16 @@ impl Setup {
         };
         Some(reason)
     }
+
+    /// Returns whether a message must stay in flight after its term: `RequestVote` and `Removed`, if members change. A
+    /// server answers an outdated `RequestVote` with `Removed`, and that reply takes effect in any term.
+    pub fn outlives_term(&self, message: &Message) -> bool {
+        self.bounds.max_config_changes > 0
+            && matches!(
+                message.body,
+                Body::RequestVote { .. } | Body::Removed { .. }
+            )
+    }
 }
 
 impl Server {
@@ -112,35 +121,18 @@ impl Server {
     }
 }
 
-impl Terms<ServerActor> for RaftModel {
-    fn of_state(&self, server: &Server) -> u64 {
-        server.raft().term().0
-    }
-
-    fn of_message(&self, message: &Message) -> u64 {
-        message.term.0
-    }
-
-    fn enter(&self, id: Id, server: &mut Cow<Server>, term: u64, out: &mut Out<ServerActor>) {
+impl ServerActor {
+    /// Makes a server enter a later `term`, and forget the earlier ones.
+    pub fn enter_term(&self, server: &mut Cow<Server>, term: Term, out: &mut Out<ServerActor>) {
         let message = Message {
-            term: Term(term),
+            term,
             body: Body::NewerTerm,
         };
         let event = Event::Deliver {
             from: NOBODY,
             message,
         };
-        self.inner.actors[usize::from(id)].handle(server, &event, out);
-        server.to_mut().forget_before(Term(term));
-    }
-
-    /// Returns true for `RequestVote` and `Removed` if members change. A server answers an outdated `RequestVote` with
-    /// `Removed`, and that reply takes effect in any term.
-    fn outlives_term(&self, message: &Message) -> bool {
-        self.setup.bounds.max_config_changes > 0
-            && matches!(
-                message.body,
-                Body::RequestVote { .. } | Body::Removed { .. }
-            )
+        self.handle(server, &event, out);
+        server.to_mut().forget_before(term);
     }
 }

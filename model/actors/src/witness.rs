@@ -40,7 +40,7 @@ pub enum Seen {
 
 /// All witnesses. Each check selects its own.
 #[rustfmt::skip]
-pub const WITNESSES: &[&Witness] = &[
+pub static WITNESSES: &[&Witness] = &[
     LEADER_ELECTED, RIVAL_CANDIDATES, SECOND_LEADER, TWO_LEADERS_AT_ONCE, LEADER_STEPPED_DOWN, VOTE_CAST,
     ENTRY_COMMITTED, COMMAND_COMMITTED, TWO_COMMANDS_COMMITTED, FOLLOWER_COMMITTED, ENTRY_TRUNCATED,
     NEXT_INDEX_DECREMENTED, OLDER_TERM_COMMITTED, OLDER_TERM_NOT_COMMITTED, TWO_ENTRIES_MISSING,
@@ -94,7 +94,7 @@ impl Witness {
     }
 
     /// Returns whether the witness is seen in the state with these servers. One that is about a step never is.
-    pub(crate) fn is_seen_at(&self, servers: &[&Server]) -> bool {
+    pub fn is_seen_at(&self, servers: &[&Server]) -> bool {
         let holds_somewhere =
             |seen: &fn(&Server) -> bool| servers.iter().any(|server| seen(server));
         match self.seen {

@@ -224,10 +224,10 @@ impl<S: System> Exploration<'_, S> {
 
 fn search(settings: &Settings, machine: Machine) -> Result<Numbered, Error> {
     // The width of a state is a compile-time constant, so that copying and comparing one takes a few instructions.
+    // Each width costs a tenth of the time that this crate takes to build.
     match machine.actors {
         0..=3 => run::<4>(settings, machine),
         4 | 5 => run::<6>(settings, machine),
-        6 | 7 => run::<8>(settings, machine),
         _ => run::<16>(settings, machine),
     }
 }

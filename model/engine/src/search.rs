@@ -48,6 +48,7 @@ use std::thread::ScopedJoinHandle;
 
 use parking_lot::Mutex;
 use raftlab_common::os::memory;
+use raftlab_common::panics::{Print, catch};
 
 use self::capacity::min_slots;
 use self::facts::Facts;
@@ -66,7 +67,6 @@ use self::worker::{LevelContext, Worker};
 use crate::api::error::Error;
 use crate::api::report::{Limit, Progress};
 use crate::api::settings::Settings;
-use crate::panics::{Print, catch};
 use crate::platform::{HAS_THREADS, Instant};
 
 /// A running search. It stores `W` words for each state, and a cache of type `C` for each thread.

@@ -10,11 +10,11 @@ use std::rc::Rc;
 use foldhash::fast::FixedState;
 use raftlab_actors::{
     Action, Bounds, Event, FeatureSet, Kind, LastStep, MessageKinds, NetworkKind, Progress,
-    Property, RaftModel, Server, ServerActor, Setup, TakenStep, action, actor_id, server_id,
+    Property, RaftModel, Server, ServerActor, Setup, TakenStep, Violation, action, actor_id,
+    budgets, server_id,
 };
 use raftlab_common::Failure;
-use raftlab_engine::System;
-use raftlab_traces::execution::Violation;
+use raftlab_common::sort::sort_short_by_key;
 use smallvec::SmallVec;
 use stateright::Model;
 use stateright::actor::Envelope;
@@ -126,7 +126,6 @@ enum Idle {
 /// The servers of one world.
 pub(crate) struct Cluster {
     model: RaftModel,
-    budgets: Vec<u32>,
     allowed: FeatureSet,
     pub judge: Judge,
     locals: Vec<Local>,
@@ -150,7 +149,6 @@ impl Cluster {
     pub fn new(setup: Setup, judge: Judge, prefix: &Story) -> Cluster {
         let model = RaftModel::new(setup);
         let mut cluster = Cluster {
-            budgets: model.budgets(),
             allowed: model.setup().bounds.allowed_features(),
             model,
             judge: Judge::default(),
@@ -290,7 +288,7 @@ impl Cluster {
                 .map(|server| self.local_id(server.clone().into()))
                 .collect(),
             network: Vec::new(),
-            spent: self.budgets.iter().map(|_| 0).collect(),
+            spent: self.model.limits().iter().map(|_| 0).collect(),
             path: Vec::new(),
             progress: Vec::new(),
             has_advanced: false,
@@ -312,7 +310,9 @@ impl Cluster {
         match self.bounds().network {
             NetworkKind::Set | NetworkKind::Bag => network.sort_unstable(),
             NetworkKind::Ordered => {
-                network.sort_by_key(|id| (self.event(*id).from, self.event(*id).at));
+                sort_short_by_key(&mut network, |id| {
+                    (self.event(*id).from, self.event(*id).at)
+                });
             }
         }
         let mut progress: Vec<_> = position
@@ -331,7 +331,7 @@ impl Cluster {
             return Rc::clone(causes);
         }
 
-        let actor = &self.model.model().actors[at];
+        let actor = &self.model.actor_model().actors[at];
         let server = &self.local(id).server;
         let ticks = actor.armed(server).into_iter().map(Event::Tick);
         let faults = actor.faults(server).into_iter().map(Event::Fault);
@@ -390,7 +390,7 @@ impl Cluster {
             position.spent = spent;
         }
         if let Some(index) = reaction.acknowledged {
-            self.model.record_observation(index, &mut position.spent);
+            budgets::record(index, &mut position.spent);
         }
 
         position.servers[at] = reaction.after;
@@ -417,7 +417,12 @@ impl Cluster {
     /// Returns what is `spent` after one more event with this `cause`, or `None` if the bounds forbid that.
     fn spend(&self, cause: usize, spent: &[u32]) -> Option<Spent> {
         let mut spent = Spent::from(spent);
-        let is_allowed = self.model.spend(&self.budgets, cause, &mut spent);
+        let is_allowed = budgets::spend(
+            self.model.limits(),
+            self.bounds().max_skew,
+            cause,
+            &mut spent,
+        );
         is_allowed.then_some(spent)
     }
 
@@ -478,11 +483,11 @@ impl Cluster {
         let Addressed { event, at, .. } = &self.events[id.0 as usize];
         let from = server_id((*at).into());
         let server = &self.locals[before.index()].server;
-        let actor = &self.model.model().actors[*at];
+        let actor = &self.model.actor_model().actors[*at];
         let (after, output, mistakes) = self.judge.react(actor, *at, server, event);
         let acknowledged = after
             .as_ref()
-            .and_then(|after| self.model.observation(server, after));
+            .and_then(|after| self.model.acknowledges(server, after));
         let after = after.map_or(before, |after| self.local_id(after));
 
         // A faulty core may send a message to a server that does not exist.
@@ -539,7 +544,7 @@ impl Cluster {
                     from,
                     kind: Kind::of(&action),
                     shape: Shape::of(event),
-                    cause: self.model.cause(&action),
+                    cause: budgets::cause(&self.model.setup().bounds, &action),
                 });
                 EventId(last_number(&self.events))
             })

@@ -4,6 +4,7 @@
 //! the server at which the round does, and grows by one server at a time, until that has achieved something.
 
 use raftlab_common::random::Rng;
+use raftlab_common::sort::sort_short_by_key;
 
 use crate::cluster::Few;
 
@@ -22,7 +23,7 @@ impl Group {
         for last in 1..waiting.len() {
             waiting.swap(last, rng.below(last + 1));
         }
-        waiting.sort_by_key(|at| preferred.contains(at));
+        sort_short_by_key(&mut waiting, |at| preferred.contains(at));
         Group {
             members: Few::from(&[origin][..]),
             waiting,

@@ -57,11 +57,11 @@ use std::sync::{Arc, Mutex, mpsc};
 use std::time::{Duration, Instant};
 
 use raftlab_actors::{
-    Allowed, Bounds, FeaturePairs, MessageKinds, Property, Setup, Weakening, Witness,
+    Action, Allowed, Bounds, FeaturePairs, MessageKinds, Property, Setup, Violation, Weakening,
+    Witness,
 };
 use raftlab_common::Failure;
 use raftlab_engine::Limit;
-use raftlab_traces::execution::{Execution, Violation};
 
 use self::cluster::Cluster;
 pub use self::extent::Extent;
@@ -106,7 +106,7 @@ pub struct Guided {
     /// visits, until half of the budget is spent.
     pub first_world: Option<Bounds>,
     /// Steps with which every execution begins. Only a question that skips them may have these.
-    pub prefix: Option<Execution>,
+    pub prefix: Option<Vec<Action>>,
     /// Work after which the search has done its duty.
     pub budget: Work,
     /// What the search is for.
@@ -350,7 +350,7 @@ impl Guided {
     }
 
     fn prefix(&self) -> Story {
-        self.prefix.as_ref().map_or_default(Story::of_execution)
+        self.prefix.as_deref().map_or_default(Story::of_actions)
     }
 
     /// Returns the setup for random steps in one world. It has no reductions: they only help a search that stores all states.

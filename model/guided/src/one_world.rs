@@ -6,10 +6,9 @@
 use std::collections::{HashSet, VecDeque};
 use std::time::Instant;
 
-use raftlab_actors::{Bounds, MessageKinds, NetworkKind, Setup, Witness};
+use raftlab_actors::{Bounds, MessageKinds, NetworkKind, Setup, Violation, Witness};
 use raftlab_common::Failure;
 use raftlab_engine::Limit;
-use raftlab_traces::execution::Violation;
 
 use crate::cluster::{Cluster, Position};
 use crate::judge::Judge;

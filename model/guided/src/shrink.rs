@@ -3,11 +3,10 @@
 //! Removing steps is not enough, because a random execution often takes a detour on which all later steps depend. So
 //! the example's world is lowered to what it needs, and searched again: at random, and at last exhaustively.
 
-use raftlab_actors::{Bounds, LEADER_STAYS, Property, RaftModel, Setup, stuck};
+use raftlab_actors::{Bounds, LEADER_STAYS, Property, RaftModel, Setup, Violation, stuck};
 use raftlab_common::Failure;
 use raftlab_common::random::Rng;
 use raftlab_engine::Reductions;
-use raftlab_traces::execution::Violation;
 
 use crate::cluster::{Cluster, EventId};
 use crate::judge::{Judge, Mistakes};
@@ -79,25 +78,18 @@ impl Guided {
             }
             shrinker.lower_by_search()?;
         }
-        let mut found = with_fewest_faults(shrinker.renamed());
-        let Violation {
-            execution,
-            property,
-            ..
-        } = &mut found.violation;
-        execution.mark_broken_invariants(&self.setup(found.bounds.clone()), property);
-        Ok(found)
+        Ok(with_fewest_faults(shrinker.renamed()))
     }
 }
 
 impl Shrinker<'_> {
     fn steps(&self) -> usize {
-        self.best.violation.execution.steps.len()
+        self.best.violation.steps()
     }
 
     /// Returns the steps of the example that follow the prefix.
     fn story(&self) -> Story {
-        Story::of_execution(&self.best.violation.execution).after(&self.guided.prefix())
+        Story::of_actions(&self.best.violation.actions).after(&self.guided.prefix())
     }
 
     /// Returns the worlds that differ from the example's by one lower bound.
@@ -207,7 +199,7 @@ impl Shrinker<'_> {
         }
 
         let shorter = self.breadth_first(&bounds, self.steps().saturating_sub(1))?;
-        let shorter = shorter.filter(|violation| violation.execution.steps.len() < self.steps());
+        let shorter = shorter.filter(|violation| violation.steps() < self.steps());
         if self.accept(bounds, shorter, 0) {
             self.lower_by_replay()?;
         }
@@ -262,8 +254,7 @@ impl Shrinker<'_> {
         let Some(violation) = violation else {
             return false;
         };
-        let is_better =
-            violation.execution.steps.len() <= steps_max && (self.is_acceptable)(&violation);
+        let is_better = violation.steps() <= steps_max && (self.is_acceptable)(&violation);
         if is_better {
             self.best = Found { bounds, violation };
         }
@@ -283,9 +274,12 @@ impl Shrinker<'_> {
             ..self.guided.setup(self.best.bounds.clone())
         });
         let Found { bounds, violation } = self.best;
-        let steps = violation.execution.steps.iter();
-        let path: Vec<_> = steps.map(|step| step.action.clone()).collect();
-        let renamed = with_servers_in_order(&model, violation.property, &path, violation.shortest);
+        let renamed = with_servers_in_order(
+            &model,
+            violation.property,
+            &violation.actions,
+            violation.shortest,
+        );
         Found {
             bounds,
             violation: renamed.unwrap_or(violation),
@@ -298,8 +292,8 @@ fn with_fewest_faults(mut found: Found) -> Found {
     let violation = &mut found.violation;
     let must_stay = violation.property.name == LEADER_STAYS.name;
     if let Some(faults) = violation.property.drawn_faults()
-        && let Some(claim) = stuck(&violation.execution.last().servers(), faults, must_stay)
-        && let Some(why) = violation.execution.violation(claim)
+        && let Some(claim) = stuck(&violation.last().servers(), faults, must_stay)
+        && let Some(why) = violation.violates(claim)
     {
         violation.property = claim;
         violation.why = why;
@@ -324,7 +318,7 @@ pub fn without_needless_steps(
     };
     let judge = Judge::new(&setup);
     let mut cluster = Cluster::new(setup, judge, &Story::default());
-    let path = Story::of_execution(&violation.execution).path_in(&mut cluster);
+    let path = Story::of_actions(&violation.actions).path_in(&mut cluster);
     short_violation(&mut cluster, &path, violation.property)
 }
 

@@ -3,8 +3,8 @@
 //! Without an earlier step, terms and indexes may be lower, and with another feature, messages have other fields. The
 //! steps then differ, but can still tell the same story.
 
-use raftlab_actors::{Event, Kind, actor_id};
-use raftlab_traces::execution::Execution;
+use raftlab_actors::{Action, Event, Kind, actor_id, at};
+use raftlab_common::sort::sort_short_by_key;
 
 use crate::cluster::{Addressed, Cluster, EventId, Few, Position};
 
@@ -13,9 +13,9 @@ use crate::cluster::{Addressed, Cluster, EventId, Few, Position};
 pub(crate) struct Story(Vec<(usize, Event)>);
 
 impl Story {
-    /// Returns the story of an `execution`. The loss of a message is no part of it.
-    pub fn of_execution(execution: &Execution) -> Story {
-        let events = execution.steps.iter().filter_map(|step| step.at.clone());
+    /// Returns the story of the model's `actions`. The loss of a message is no part of it.
+    pub fn of_actions(actions: &[Action]) -> Story {
+        let events = actions.iter().filter_map(at);
         Story(
             events
                 .map(|(server, event)| (actor_id(server).into(), event))
@@ -110,7 +110,7 @@ pub(crate) fn take_similar(cluster: &mut Cluster, position: &mut Position, wante
         let messages = position.network.iter().map(|message| message.delivery);
         messages.filter(is_candidate).collect()
     };
-    candidates.sort_by_key(|id| *id == wanted);
+    sort_short_by_key(&mut candidates, |id| *id == wanted);
 
     let steps = position.path.len();
     for id in candidates.into_iter().rev() {

@@ -3,7 +3,8 @@
 //! It reads only what the guarantees speak of: terms, leaders, logs, commits and answered reads. All else enters through
 //! a server's [`Shape`]. Poor traits make the search slower to find a bug, but cannot make it report a false one.
 
-use raftlab_actors::{Server, Tick, catch_panic};
+use raftlab_actors::{Server, Tick};
+use raftlab_common::panics::catch_panic;
 use raftlab_common::random::mix;
 use raftlab_core::{Input, LogId, Payload, ReadId, Role, Time};
 use smallvec::SmallVec;

@@ -110,10 +110,7 @@ fn an_example_has_few_steps_and_only_the_bounds_that_it_needs() {
     });
     assert_eq!(found.bounds.to_string(), "3 servers · terms <= 2");
     assert_eq!(
-        (
-            found.violation.execution.steps.len(),
-            found.violation.shortest
-        ),
+        (found.violation.steps(), found.violation.shortest),
         (8, true)
     );
 }

@@ -5,17 +5,17 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use raftlab_actors::{Action, Property, RaftModel, Setup, label, panic_message};
+use raftlab_actors::{Action, Property, RaftModel, Setup, Violation, label};
 use raftlab_common::Failure;
+use raftlab_common::panics::panic_message;
 use raftlab_engine::{
     Discovery, Error, Exploration, Limit, PANIC, Permutation, Reductions, Report, Spill, System,
     explore,
 };
-use raftlab_traces::execution::{Execution, Violation};
 use stateright::actor::Envelope;
 use tracing::warn;
 
-use crate::{Method, SearchResult, Watch, confirm, failed};
+use crate::{Method, RaftSystem, SearchResult, Watch, confirm, failed};
 
 /// Time between two checkpoints, unless the method has its own.
 const CHECKPOINT_EVERY: Duration = Duration::from_mins(5);
@@ -45,7 +45,8 @@ const LOST_DEAD_MESSAGES: &str = "late messages have an effect";
 /// - Dead messages, which a correct core would ignore forever, are dropped from the network.
 pub(crate) fn search(setup: Setup, method: &Method, watch: Watch) -> Result<SearchResult, Failure> {
     let model = RaftModel::new(setup.clone());
-    let exploration = planned(&model, method).on_progress(watch);
+    let system = RaftSystem::of(&model);
+    let exploration = planned(&system, &setup, method).on_progress(watch);
     let result = catch_unwind(AssertUnwindSafe(|| exploration.run()))
         .map_err(|panic| failed(panic_message(&*panic)))?;
 
@@ -118,7 +119,7 @@ fn fallback(method: &Method) -> Method {
 /// one.
 fn conclude(
     model: &RaftModel,
-    report: Report<RaftModel>,
+    report: Report<RaftSystem>,
     method: &Method,
     watch: Watch,
 ) -> Result<SearchResult, Failure> {
@@ -171,7 +172,7 @@ fn conclude(
 /// the engine.
 fn first_violation<'a>(
     model: &RaftModel,
-    report: &'a Report<RaftModel>,
+    report: &'a Report<RaftSystem>,
 ) -> Result<Option<(&'a [Action], &'static Property)>, Failure> {
     let violations = report
         .violations()
@@ -218,7 +219,7 @@ fn shortening(method: &Method, steps: usize) -> Method {
 
 /// Returns the property that a discovery violates, or `None` for a panic. The model may present several properties to
 /// the engine under one name. In that case, a replay shows which of them is violated.
-fn violated(model: &RaftModel, found: &Discovery<RaftModel>) -> Option<&'static Property> {
+fn violated(model: &RaftModel, found: &Discovery<RaftSystem>) -> Option<&'static Property> {
     if found.property == PANIC {
         return None;
     }
@@ -227,10 +228,10 @@ fn violated(model: &RaftModel, found: &Discovery<RaftModel>) -> Option<&'static 
     judged()
         .find(|property| property.name == found.property)
         .or_else(|| {
-            let execution = Execution::of(model, found.path.clone())?;
             let mut demanded =
                 judged().filter(|property| !model.setup().allowed.has(property.name));
-            demanded.find(|property| execution.violation(property).is_some())
+            demanded
+                .find(|property| Violation::replay(model, property, found.path.clone()).is_some())
         })
 }
 
@@ -266,21 +267,25 @@ fn failure(error: &Error, method: &Method) -> Failure {
 }
 
 /// Returns an exploration with the settings of `method`.
-fn planned<'a>(model: &'a RaftModel, method: &'a Method) -> Exploration<'a, RaftModel> {
-    let is_unreduced = model.setup().unreduced;
-    let symmetry = !method.without_symmetry && is_symmetric(model);
+fn planned<'a>(
+    system: &'a RaftSystem,
+    setup: &Setup,
+    method: &'a Method,
+) -> Exploration<'a, RaftSystem> {
+    let is_unreduced = setup.unreduced;
+    let symmetry = !method.without_symmetry && is_symmetric(setup);
     let reductions = if is_unreduced {
         Reductions::default()
     } else {
         method.reductions
     };
     let mut exploration = method
-        .limit(explore(model))
+        .limit(explore(system))
         .mode(method.mode)
         .reductions(reductions)
         .symmetry(symmetry)
         .audits(Arc::clone(&method.audits))
-        .model_id(model_id(model.setup()));
+        .model_id(model_id(setup));
 
     if let Some(dir) = &method.checkpoint {
         exploration =
@@ -315,8 +320,7 @@ fn model_id(setup: &Setup) -> String {
 }
 
 /// Returns whether the servers are interchangeable, and few enough for symmetry reduction.
-fn is_symmetric(model: &RaftModel) -> bool {
-    let setup = model.setup();
+fn is_symmetric(setup: &Setup) -> bool {
     !setup.is_under_way() && setup.bounds.servers <= SYMMETRIC_SERVERS_MAX
 }
 
@@ -338,14 +342,15 @@ pub fn with_servers_in_order(
 
 /// Returns `path` with the names under which `n1` acts before `n2`, if the servers are interchangeable.
 fn first_renaming(model: &RaftModel, path: &[Action]) -> Vec<Action> {
-    if !is_symmetric(model) {
+    if !is_symmetric(model.setup()) {
         return path.to_vec();
     }
     // Try every renaming, and keep the path whose labels come first in alphabetical order.
-    let symmetries = model.symmetries().into_iter();
+    let system = RaftSystem::of(model);
+    let symmetries = system.symmetries().into_iter();
     let paths = symmetries.map(|by| {
         path.iter()
-            .map(|action| renamed(model, action, &by))
+            .map(|action| renamed(&system, action, &by))
             .collect::<Vec<_>>()
     });
     paths
@@ -353,17 +358,17 @@ fn first_renaming(model: &RaftModel, path: &[Action]) -> Vec<Action> {
         .unwrap_or_default()
 }
 
-fn renamed(model: &RaftModel, action: &Action, by: &Permutation) -> Action {
+fn renamed(system: &RaftSystem, action: &Action, by: &Permutation) -> Action {
     let mut action = action.clone();
     match &mut action {
         Action::Deliver { src, dst, msg } | Action::Drop(Envelope { src, dst, msg }) => {
             *src = by.of(*src);
             *dst = by.of(*dst);
-            *msg = model.permute_message(msg, by);
+            *msg = system.permute_message(msg, by);
         }
         Action::Timeout(id, timer) => {
             *id = by.of(*id);
-            *timer = model.permute_timer(timer, by);
+            *timer = system.permute_timer(timer, by);
         }
         Action::Crash(id) | Action::Recover(id) | Action::SelectRandom { actor: id, .. } => {
             *id = by.of(*id);

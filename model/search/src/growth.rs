@@ -8,9 +8,9 @@
 
 use std::collections::HashSet;
 
-use raftlab_actors::{Action, Bounds, RaftModel, Setup, State};
+use raftlab_actors::{Action, Bounds, RaftModel, Setup, State, budgets};
 use raftlab_common::random::Rng;
-use raftlab_engine::{Growth, System, growing_fields};
+use raftlab_engine::{Growth, growing_fields};
 use stateright::Model;
 
 use crate::Method;
@@ -73,7 +73,7 @@ fn endless_walk(model: &RaftModel, number: u64, method: &Method) -> Option<Vec<S
     let mut since_cause = Vec::new();
     for _ in 0..WALK_MAX {
         let (action, next) = new_successor(model, &state, &visited, &mut random, method)?;
-        if model.cause(&action).is_some() {
+        if budgets::cause(bounds, &action).is_some() {
             since_cause.clear();
         }
         since_cause.push(next.clone());

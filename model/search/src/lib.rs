@@ -21,28 +21,31 @@ mod cancellation;
 mod engine;
 mod growth;
 mod stateright;
+mod system;
 
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 
+use raftlab_actors::budgets::UnreachedBound;
 use raftlab_actors::{
     Action, Disk, Evidence, FeatureSet, Kind, MessageKinds, Property, RaftModel, Seen, Setup,
-    Tolerates, UnreachedBound, Witness, catch_panic, located_panic_message,
+    Tolerates, Violation, Witness,
 };
+use raftlab_common::panics::{catch_panic, located_panic_message};
 use raftlab_common::{Failure, Verdict};
 use raftlab_core::DiskIo;
 use raftlab_engine::{
     AuditSample, Cluster, Coverage, Explorable, Exploration, Limit, Mode, Progress, Reductions,
     Report,
 };
-use raftlab_traces::execution::{Execution, Violation};
 use serde::Serialize;
 use tracing::{info, info_span};
 
 pub use self::cancellation::Cancellation;
 pub use self::engine::{SYMMETRIC_SERVERS_MAX, with_servers_in_order};
+pub use self::system::RaftSystem;
 
 /// Number of states after which a search stops if it would never end.
 const ENDLESS_STATES_MAX: u64 = 100_000;
@@ -148,7 +151,7 @@ pub struct SearchResult {
     pub setup: Setup,
     /// Counts, and the reason why the search stopped early. With stateright's engines, it has no levels and no
     /// discoveries, and its memory is that of the whole process.
-    pub report: Report<RaftModel>,
+    pub report: Report<RaftSystem>,
     /// True if the search was stopped because it would never end. [`Report::growing`] names the fields that grow.
     pub is_endless: bool,
     /// Depth up to which all states were checked. `None` unless the search went level by level.
@@ -315,11 +318,6 @@ fn search_once(
     {
         result.setup.allowed.excuses(witness.name);
     }
-    if let Some(violation) = &mut result.violation {
-        violation
-            .execution
-            .mark_broken_invariants(&result.setup, violation.property);
-    }
 
     let Progress {
         states, generated, ..
@@ -410,14 +408,9 @@ pub fn confirm(
     shortest: bool,
 ) -> Result<Violation, Failure> {
     let unconfirmed = || failed(format!("a replay does not violate `{}`", property.name));
-    let execution = Execution::of(model, actions).ok_or_else(unconfirmed)?;
-    let why = execution.violation(property).ok_or_else(unconfirmed)?;
-    Ok(Violation {
-        property,
-        execution,
-        why,
-        shortest: shortest && !model.setup().delays_events(),
-    })
+    let mut violation = Violation::replay(model, property, actions).ok_or_else(unconfirmed)?;
+    violation.shortest = shortest && !model.setup().delays_events();
+    Ok(violation)
 }
 
 impl SearchResult {

@@ -6,14 +6,15 @@
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-use raftlab_actors::{RaftModel, Setup, panic_message};
+use raftlab_actors::{RaftModel, Setup, Violation};
 use raftlab_common::Failure;
 use raftlab_common::format::float;
 use raftlab_common::os::memory;
+use raftlab_common::panics::panic_message;
 use raftlab_engine::{Limit, Progress, Reductions, Report};
 use stateright::{Checker, HasDiscoveries, Model, UniformChooser};
 
-use crate::{Engine, Method, SearchResult, Violation, Watch, confirm, coverage, engine, failed};
+use crate::{Engine, Method, SearchResult, Watch, confirm, coverage, engine, failed};
 
 /// Maximum time between two checks of the progress and the limits.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);

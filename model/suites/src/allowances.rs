@@ -8,7 +8,6 @@ use raftlab_common::suggest::unknown;
 use raftlab_proof::{OBLIGATIONS, ProofObligation};
 
 use crate::catalogue::{SUITES, Suite};
-use crate::one_server;
 
 /// A deviation that a user can allow.
 #[derive(Debug)]
@@ -30,7 +29,7 @@ pub static ALLOWANCES: LazyLock<Vec<Allowance>> = LazyLock::new(|| {
         .chain(Property::all().filter_map(|property| property.witness));
     let names = properties()
         .map(|property| property.name)
-        .chain(one_server::NAMES)
+        .chain(raftlab_one_server::NAMES)
         .chain(OBLIGATIONS.iter().map(|obligation| obligation.name))
         .chain(witnesses.map(|witness| witness.name))
         .chain(NEEDS.iter().map(|(_, need)| need.as_str()));

@@ -2,6 +2,7 @@
 //! property holds with the rule, the violation is caused by the missing rule, and not by the property or the model.
 
 use raftlab_common::Verdict;
+use raftlab_traces::execution::Execution;
 use raftlab_traces::gallery::{Counterexample, End, Searched, first_violated};
 use raftlab_traces::trace::Trace;
 
@@ -35,6 +36,7 @@ impl Experiment<'_> {
     /// Returns the trace of the violation, if there is one: the header of the entry, with the results of these searches.
     pub fn trace(&self) -> Option<Trace> {
         let violation = self.without_rule.violation.as_ref()?;
+        let execution = Execution::of_violation(violation);
         let Counterexample {
             name,
             section,
@@ -42,7 +44,7 @@ impl Experiment<'_> {
             header,
             ..
         } = self.entry;
-        let earlier_violation = match first_violated(self.entry, &violation.execution) {
+        let earlier_violation = match first_violated(self.entry, &execution) {
             Some((other, step)) => format!("  (violated first: {other}, step {step})"),
             None => String::new(),
         };
@@ -66,7 +68,7 @@ impl Experiment<'_> {
             facts,
             ..Trace::clone(header)
         };
-        Some(trace.with_steps(&violation.execution, violation.property))
+        Some(trace.with_steps(&execution, violation.property))
     }
 }
 
@@ -74,7 +76,7 @@ impl Experiment<'_> {
 fn figures(result: &SearchResult) -> Searched {
     let end = match &result.violation {
         Some(found) => End::Violated {
-            steps: found.execution.steps.len() as u64,
+            steps: found.steps() as u64,
             is_shortest: found.shortest,
         },
         None if result.is_complete() => End::Exhausted,

@@ -7,7 +7,6 @@
 //! | module | subject |
 //! |---|---|
 //! | [`catalogue`] | the checks: small clusters, and what a search of them must show |
-//! | [`one_server`] | the checks of a single server, under any input |
 //! | [`main_checks`] | the searches behind the four rows of `check` |
 //! | [`second_opinion`] | the same four properties, checked by stateright's own checker |
 //! | [`experiment`] | one world, searched without a rule and with it |
@@ -19,7 +18,6 @@ pub mod allowances;
 pub mod catalogue;
 pub mod experiment;
 pub mod main_checks;
-pub mod one_server;
 pub mod samples;
 pub mod second_opinion;
 pub mod walk;

@@ -10,7 +10,7 @@ use raftlab_traces::gallery::{self, Counterexample};
 
 use crate::catalogue::Tier;
 use raftlab_guided::without_needless_steps;
-use raftlab_search::{Engine, Method, SearchResult, search};
+use raftlab_search::{Engine, Method, SearchResult, confirm, search};
 
 /// A main property, with the rule that it needs.
 #[derive(Debug)]
@@ -139,10 +139,18 @@ impl MainCheck {
             focus: vec![self.property],
             ..refutation.setup.clone()
         });
-        violation
-            .execution
-            .steps_to_violation(&model, self.property)
-            .is_some()
+        let mut state = model.initial();
+        let mut actions = violation.actions.iter();
+        while self.property.holds(&state.servers()).is_ok() {
+            match actions
+                .next()
+                .and_then(|action| model.next(&state, action.clone()))
+            {
+                Some(next) => state = next,
+                None => return false,
+            }
+        }
+        true
     }
 
     /// Searches from the end of the prefix. The execution in the result includes the prefix.
@@ -152,11 +160,8 @@ impl MainCheck {
         setup: Setup,
         method: &Method,
     ) -> Result<SearchResult, Failure> {
-        let mut execution = raftlab_traces::gallery::opening(
-            entry.trace,
-            &RaftModel::new(setup.clone()),
-            self.prefix,
-        )?;
+        let model = RaftModel::new(setup.clone());
+        let execution = gallery::opening(entry.trace, &model, self.prefix)?;
         let resumed = Setup {
             position: Some(execution.last().clone()),
             ..setup.clone()
@@ -164,9 +169,9 @@ impl MainCheck {
         let mut result = search(self.rule, resumed, method, &|_| ())?;
 
         if let Some(violation) = &mut result.violation {
-            execution.steps.append(&mut violation.execution.steps);
-            violation.execution = execution;
-            violation.shortest &= self.prefix == 0;
+            let actions = [execution.actions(), violation.actions.clone()].concat();
+            let is_shortest = violation.shortest && self.prefix == 0;
+            *violation = confirm(&model, violation.property, actions, is_shortest)?;
         }
         Ok(SearchResult { setup, ..result })
     }

@@ -13,9 +13,9 @@ use raftlab_actors::witness::{
 };
 use raftlab_actors::{Bounds, Property, Witness};
 use raftlab_common::{Failure, Verdict};
+use raftlab_one_server::SHIPPED_FEATURES;
 use raftlab_traces::gallery;
 
-use crate::one_server::SHIPPED_FEATURES;
 use raftlab_guided::{Aim, DEFAULT_BUDGET, GivenBounds, Guided, Probing, Work};
 use raftlab_search::Method;
 

@@ -199,7 +199,7 @@ impl Answers {
 impl Answer {
     fn of(result: &SearchResult) -> Answer {
         match (&result.violation, result.verdict()) {
-            (Some(violation), _) => Answer::Fails(violation.execution.steps.len()),
+            (Some(violation), _) => Answer::Fails(violation.steps()),
             (None, Verdict::Verified) => Answer::Holds(result.report.progress.states),
             (None, Verdict::Vacuous) => Answer::Vacuous,
             (None, _) => Answer::Unknown,

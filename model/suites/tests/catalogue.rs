@@ -6,12 +6,12 @@ use raftlab_actors::witness::LEADER_CRASHED;
 use raftlab_actors::{Disk, NetworkKind, Property, RaftModel, Seen, Setup, WITNESSES};
 use raftlab_common::Verdict;
 use raftlab_core::Index;
+use raftlab_one_server::SHIPPED_FEATURES;
 use raftlab_search::{Method, search};
 use raftlab_suites::catalogue::{
     DEFAULT, Place, SERVER_DEFAULTS, SUITES, Scope, Suite, Tier, mixes, named, replaced,
 };
 use raftlab_suites::main_checks::MAIN_CHECKS;
-use raftlab_suites::one_server::SHIPPED_FEATURES;
 use raftlab_suites::samples::SAMPLES;
 
 #[test]

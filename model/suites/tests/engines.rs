@@ -132,7 +132,7 @@ fn a_world_can_have_more_properties_than_the_engine_takes() {
         let violation = search("", setup, &Method::default(), &|_| ())
             .expect("a search")
             .violation;
-        violation.map(|violation| (violation.property.name, violation.execution.steps.len()))
+        violation.map(|violation| (violation.property.name, violation.steps()))
     };
     let few = violated(&[]);
     assert!(

@@ -5,17 +5,12 @@ use raftlab_core::{
     AppendResult, Body, Chunk, Config, Durable, Features, Index, Input, LogId, Membership, Message,
     Raft, Rule, ServerId, Term, Time, Timer, Voters,
 };
+use raftlab_one_server::{Ending, ServerCheck, ServerResult};
 use raftlab_proof::OBLIGATIONS;
-use raftlab_search::Method;
 use raftlab_suites::catalogue::Tier;
-use raftlab_suites::one_server::{Ending, ServerCheck, ServerResult};
 
 fn run(check: ServerCheck, without: Option<Rule>) -> ServerResult {
-    check.run(
-        without,
-        &raftlab_actors::Allowed::default(),
-        &Method::default(),
-    )
+    check.run(without, &raftlab_actors::Allowed::default(), &|_| false)
 }
 
 /// Returns the first violation that the checks of the quick tier find without a guard.

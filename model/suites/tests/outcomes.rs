@@ -3,7 +3,7 @@
 use raftlab_actors::{RaftModel, Setup, StepOutput};
 use raftlab_core::{AppendResult, Body, Index, Raft};
 use raftlab_suites::walk;
-use raftlab_traces::execution::{Execution, server};
+use raftlab_traces::execution::Execution;
 use raftlab_traces::gallery;
 use raftlab_traces::trace::Trace;
 use raftlab_viewer::decision::{Decision, Grounds, Subject};
@@ -40,8 +40,8 @@ fn compare_outcomes(execution: &Execution) -> usize {
     let mut compared = 0;
     for (index, step) in execution.steps.iter().enumerate() {
         let Some((id, _)) = step.at else { continue };
-        let was = server(execution.before(index), id).raft();
-        let is = server(&step.after, id).raft();
+        let was = execution.before(index).server(id).raft();
+        let is = step.after.server(id).raft();
 
         for reason in &step.reasons {
             if let Some(decision) = &reason.decision

@@ -12,7 +12,7 @@ use raftlab_actors::{
 use raftlab_common::Verdict;
 use raftlab_core::{Body, Message, Rule, ServerId, Term};
 use raftlab_engine::{Error, Reductions, System, explore};
-use raftlab_search::{Engine, Method, SearchResult, search};
+use raftlab_search::{Engine, Method, RaftSystem, SearchResult, search};
 use raftlab_suites::catalogue::SUITES;
 use raftlab_testing::{Share, long_test};
 use raftlab_traces::gallery;
@@ -219,10 +219,11 @@ static SERVER_RECORDER: Witness = Witness {
 fn nameless(model: &RaftModel, server: &Server) -> u64 {
     let id = actor_id(server.raft().id());
     let hasher = BuildHasherDefault::<DefaultHasher>::default();
-    let renamed = model
+    let system = RaftSystem::of(model);
+    let renamed = system
         .symmetries()
         .into_iter()
-        .map(|by| model.permute_state(id, server, &by));
+        .map(|by| system.permute_state(id, server, &by));
     renamed
         .map(|server| hasher.hash_one(server))
         .min()
@@ -305,7 +306,7 @@ fn every_counterexample_of_the_gallery_is_found(share: Share) {
         let is_ordered = entry.setup().why_not_in_term_order().is_none();
         let model = RaftModel::new(entry.setup());
 
-        match explore(&model)
+        match explore(&RaftSystem::of(&model))
             .threads(1)
             .symmetry(false)
             .reductions(Reductions::ALL)
@@ -373,11 +374,7 @@ fn a_dead_message_that_does_harm_leads_to_the_shortest_counterexample() {
             let violation = result
                 .violation
                 .unwrap_or_else(|| panic!("{name}: {method:?}"));
-            assert_eq!(
-                violation.execution.steps.len(),
-                shortest,
-                "{name}: {method:?}"
-            );
+            assert_eq!(violation.steps(), shortest, "{name}: {method:?}");
             Trace::new(name, &violation, &setup.bounds, "").expect("the trace replays");
         }
     }
@@ -441,7 +438,7 @@ fn a_reduced_search_reports_the_shortest_counterexample_if_that_is_cheap() {
             &|_| (),
         );
         let violation = result.expect("a search").violation.expect("a violation");
-        (violation.execution.steps.len(), violation.shortest)
+        (violation.steps(), violation.shortest)
     });
     assert_eq!(reduced, full);
 }

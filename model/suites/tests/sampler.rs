@@ -5,8 +5,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use raftlab_core::Input;
+use raftlab_one_server::ServerCheck;
 use raftlab_suites::catalogue::Tier;
-use raftlab_suites::one_server::ServerCheck;
 use serde_json::{Value, json};
 
 /// Number of events from each campaign.

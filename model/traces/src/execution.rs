@@ -6,8 +6,8 @@ mod forgotten;
 mod mistake;
 
 use raftlab_actors::{
-    Action, Check, Event, LastStep, Moment, NO_PANIC, PROOF_OBLIGATIONS, Property, RaftModel, Sent,
-    Server, State, StepOutput, at, label,
+    Action, Event, LastStep, Moment, NO_PANIC, Property, RaftModel, Sent, Server, State,
+    StepOutput, Violation, at, label,
 };
 use raftlab_common::format::counted;
 use raftlab_core::{Command, Flow, Index, Log, LogId, Raft, Role, ServerId, Standing, Timer};
@@ -63,7 +63,7 @@ impl Transition {
         let done = model.explain(before, &action);
         let at = at(&action);
         let reasons = match &at {
-            Some((id, event)) => reasons(server(before, *id), event, &after, &done),
+            Some((id, event)) => reasons(before.server(*id), event, &after, &done),
             None => vec![Reason::remark("networks can lose messages")],
         };
         Transition {
@@ -92,33 +92,10 @@ impl Transition {
     }
 }
 
-/// A violated property, and the execution that violates it.
-#[derive(Debug)]
-pub struct Violation {
-    /// Violated property.
-    pub property: &'static Property,
-    /// Execution that violates it.
-    pub execution: Execution,
-    /// Description of the violation in the last state.
-    pub why: String,
-    /// True if no shorter execution violates the property.
-    pub shortest: bool,
-}
-
 impl Execution {
     /// Returns the number of steps that are not the loss of a message.
     pub fn steps_of_servers(&self) -> usize {
         self.steps.iter().filter(|step| step.at.is_some()).count()
-    }
-
-    /// Returns the name of the proof obligation that the last step breaks, if `property` is the one that stands for all.
-    pub fn broken_obligation(&self, property: &Property) -> Option<&'static str> {
-        let servers = self.steps.last()?.after.servers();
-        let mut violations = servers
-            .iter()
-            .filter_map(|server| server.violation.as_ref());
-        let obligation = violations.find_map(|violation| violation.obligation);
-        obligation.filter(|_| property.name == PROOF_OBLIGATIONS)
     }
 
     /// Creates an execution without steps that starts in `initial`.
@@ -141,6 +118,18 @@ impl Execution {
             execution.push(model, action)?;
         }
         Some(execution)
+    }
+
+    /// Explains the steps of a violation that a search has found, and marks the faulty ones.
+    ///
+    /// # Panics
+    ///
+    /// Panics if the core is not deterministic, and so takes other steps than when the violation was confirmed.
+    pub fn of_violation(violation: &Violation) -> Execution {
+        let mut execution = Execution::of(&violation.model, violation.actions.clone())
+            .expect("a replay has taken these steps");
+        execution.mark_broken_invariants(violation.model.setup(), violation.property);
+        execution
     }
 
     /// Takes one more step. Returns `None` if it is not possible.
@@ -209,50 +198,34 @@ impl Execution {
 
     /// Returns how the last state violates `property`, or `None` if it does not.
     pub fn violation(&self, property: &Property) -> Option<String> {
-        if let Check::Never(condition) = property.check
-            && condition.needs_history()
-        {
-            return condition
-                .is_met_after(&self.history())
-                .then(|| property.statement.into());
-        }
-        let servers = self.last().servers();
-        property.holds_after(self.last_step(), &servers).err()
-    }
-
-    /// Returns the last step. Returns `None` if there is none, or if it concerns only the network.
-    pub fn last_step(&self) -> Option<LastStep<'_>> {
-        self.step_of_server(self.steps.len().checked_sub(1)?)
+        property.violation_after(self.steps.len(), &|steps| self.moment(steps))
     }
 
     /// Returns the initial state and the state after each step. The loss of a message has no step of a server.
     pub fn history(&self) -> Vec<Moment<'_>> {
-        let initial = Moment {
-            servers: self.initial.servers(),
-            step: None,
-        };
-        let later = self.steps.iter().enumerate().map(|(index, step)| Moment {
-            servers: step.after.servers(),
-            step: self.step_of_server(index),
-        });
-        std::iter::once(initial).chain(later).collect()
+        (0..=self.steps.len())
+            .map(|steps| self.moment(steps))
+            .collect()
+    }
+
+    /// Returns the actions of all steps.
+    pub fn actions(&self) -> Vec<Action> {
+        self.steps.iter().map(|step| step.action.clone()).collect()
+    }
+
+    fn moment(&self, steps: usize) -> Moment<'_> {
+        Moment {
+            servers: self.before(steps).servers(),
+            step: steps
+                .checked_sub(1)
+                .and_then(|last| self.step_of_server(last)),
+        }
     }
 
     fn step_of_server(&self, index: usize) -> Option<LastStep<'_>> {
         let (id, event) = self.steps[index].at.as_ref()?;
-        let before = server(self.before(index), *id);
+        let before = self.before(index).server(*id);
         Some(LastStep { before, event })
-    }
-
-    /// Repeats these steps in another `model`, and returns after how many of them `property` is first violated.
-    pub fn steps_to_violation(&self, model: &RaftModel, property: &Property) -> Option<usize> {
-        let mut state = model.initial();
-        let mut taken = 0;
-        while property.holds(&state.servers()).is_ok() {
-            state = model.next(&state, self.steps.get(taken)?.action.clone())?;
-            taken += 1;
-        }
-        Some(taken)
     }
 
     /// Returns the state before step `index`, counted from 0.
@@ -270,8 +243,8 @@ impl Execution {
         let Some((id, event)) = &step.at else {
             return Vec::new();
         };
-        let before = server(self.before(index), *id);
-        let after = server(&step.after, *id);
+        let before = self.before(index).server(*id);
+        let after = step.after.server(*id);
 
         // First come the changes to the server's disk and Raft state.
         let mut lines = Vec::new();
@@ -350,7 +323,7 @@ pub(crate) fn abridged(log: &Log) -> String {
 
 /// Explains the step of a server that has led to the state `after`.
 fn reasons(was: &Server, event: &Event, after: &State, done: &StepOutput) -> Vec<Reason> {
-    let is = server(after, was.raft().id());
+    let is = after.server(was.raft().id());
     let mut reasons = explain(was.raft(), event, is.raft(), &done.sent);
 
     // Raft's rules do not explain a step that violates a property, and a panic leaves no outcome to explain.
@@ -362,19 +335,6 @@ fn reasons(was: &Server, event: &Event, after: &State, done: &StepOutput) -> Vec
     let remarks = damage::remarks(was, event, after).into_iter();
     reasons.extend(remarks.map(|text| Reason::remark(text).notable()));
     reasons
-}
-
-/// Returns the server called `id` in `state`.
-///
-/// # Panics
-///
-/// Panics if the world has no such server.
-pub fn server(state: &State, id: ServerId) -> &Server {
-    state
-        .servers()
-        .into_iter()
-        .find(|server| server.raft().id() == id)
-        .expect("the world has this server")
 }
 
 /// Returns lines about the changes of the Raft state. Role and term share one line. votedFor has none here, because its

@@ -13,13 +13,13 @@ mod shelf;
 
 use std::fmt;
 
-use raftlab_actors::{Bounds, NO_PANIC, Property, Setup};
+use raftlab_actors::{Bounds, NO_PANIC, Property, Setup, Violation};
 use raftlab_common::faults::Faults;
 use raftlab_common::{Failure, suggest};
 
 pub use self::redefined::redefinition;
 pub use self::replay::{Outcome, Replay};
-use crate::execution::{Execution, Transition, Violation, log_text};
+use crate::execution::{Execution, Transition, log_text};
 use crate::gallery;
 
 /// Version of the format. Traces with another version are rejected.
@@ -288,10 +288,7 @@ impl Trace {
             ("rule", rule.to_string()),
             ("violates", property.name.to_string()),
             ("bounds", bounds.to_string()),
-            (
-                "found",
-                format!("{found} · {} steps", violation.execution.steps.len()),
-            ),
+            ("found", format!("{found} · {} steps", violation.steps())),
         ];
         let faults = property
             .drawn_faults()
@@ -303,7 +300,7 @@ impl Trace {
                 .chain(faults.map(|faults| (LASTING, faults.to_string())))
                 .map(|(key, value)| (key.to_string(), value))
                 .collect(),
-            steps: record(&violation.execution),
+            steps: record(&Execution::of_violation(violation)),
             ..Trace::default()
         };
 

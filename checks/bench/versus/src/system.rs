@@ -3,10 +3,10 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use raftlab_api::{Code};
 use anyhow::{Context, Result};
 use raftlab_client::client::{Client, Options, Reason, RequestError};
 use raftlab_client::load::{self, Limits, Running, Target};
-use raftlab_replica::api::Code;
 use raftlab_workload::load::Plan;
 use raftlab_workload::operation::{Action, Operation, Outcome};
 

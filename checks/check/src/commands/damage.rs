@@ -3,6 +3,7 @@
 
 use std::path::{Path, PathBuf};
 
+use raftlab_actors::Violation;
 use raftlab_actors::{Class, Property};
 use raftlab_common::{Failure, Verdict};
 use raftlab_guided::Found;
@@ -10,7 +11,7 @@ use raftlab_suites::samples::Subject;
 use raftlab_terminal::WriteOut;
 use raftlab_terminal::console::{labeled_command, wrap_words};
 use raftlab_terminal::rundir::RunDir;
-use raftlab_traces::execution::{Ending, Violation};
+use raftlab_traces::execution::Ending;
 use raftlab_traces::gallery::Counterexample;
 use raftlab_traces::trace::{NO_RULE, Trace};
 use raftlab_viewer::overview::Part;
@@ -60,7 +61,7 @@ pub(super) fn after(
 
     // Our own core makes progress, unless the world lacks a feature that the property needs.
     let is_our_core = results.plan.changed_files().is_empty() && results.plan.without.is_none();
-    let mut report = match results.violation().and_then(Violation::broken_guarantee) {
+    let mut report = match results.violation().and_then(Ending::of_guarantee) {
         // The execution that was shown breaks a guarantee itself.
         Some(ending) => DamageReport {
             explanation: format!(

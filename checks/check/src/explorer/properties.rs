@@ -35,7 +35,7 @@ fn property_rows(world: &World, result: Option<&SearchResult>, verdict: Verdict)
     let counterexample = if world.is_violated {
         browse::follow(&world.model, &world.start)
     } else {
-        violation.map(|violation| violation.execution.clone())
+        violation.map(Execution::of_violation)
     };
 
     // The focus lists the only properties that a search checks, as in a world with a disabled rule. If there is no

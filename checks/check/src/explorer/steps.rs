@@ -3,7 +3,7 @@
 use raftlab_actors::{Event, Fault, Property, RaftModel, Setup, Tick, is_dead};
 use raftlab_suites::main_checks::MAIN_CHECKS;
 use raftlab_traces::browse;
-use raftlab_traces::execution::{Execution, server};
+use raftlab_traces::execution::Execution;
 use raftlab_traces::explain::describe;
 use raftlab_traces::stream::message;
 use raftlab_viewer::draw;
@@ -154,7 +154,7 @@ impl Offer {
                 from,
                 message: sent,
             } => {
-                let receiver = server(execution.before(last), *id);
+                let receiver = execution.before(last).server(*id);
                 is_stale = sent.term < receiver.raft().term() || is_dead(receiver, *from, sent);
                 let shown = message(0, *from, *id, sent);
                 format!(

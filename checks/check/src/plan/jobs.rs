@@ -4,10 +4,10 @@ use raftlab_actors::{Allowed, Setup};
 use raftlab_ask::Question;
 use raftlab_core::Rule;
 use raftlab_guided::Guided;
+use raftlab_one_server::ServerCheck;
 use raftlab_search::Method;
 use raftlab_suites::catalogue::{Place, Suite};
 use raftlab_suites::main_checks::MainCheck;
-use raftlab_suites::one_server::ServerCheck;
 use raftlab_suites::samples::{Sample, Subject};
 use raftlab_traces::gallery::Counterexample;
 

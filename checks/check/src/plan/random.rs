@@ -175,7 +175,11 @@ pub fn for_question(plan: &Plan, question: Question) -> Guided {
     Guided {
         first_world: described.filter(|_| plan.request.has_own_bounds()),
         given,
-        prefix: plan.environment.from.clone().map(|from| from.execution),
+        prefix: plan
+            .environment
+            .from
+            .as_ref()
+            .map(|from| from.execution.actions()),
         ..guided(plan, Vec::new())
     }
 }
@@ -196,7 +200,7 @@ pub fn continuing(
     Ok(Guided {
         given: Arc::new(Only(bounds.clone())),
         first_world: Some(bounds.clone()),
-        prefix: Some(execution.clone()),
+        prefix: Some(execution.clone().actions()),
         budget: search.budget / ONE_WORLD_DIVISOR,
         ..search
     })

@@ -4,10 +4,10 @@ use raftlab_actors::Setup;
 use raftlab_common::Failure;
 use raftlab_core::Rule;
 use raftlab_guided::Guided;
+use raftlab_one_server::ServerCheck;
 use raftlab_search::{Engine, Method};
 use raftlab_suites::catalogue::{Place, Tier};
 use raftlab_suites::main_checks::{MAIN_CHECKS, MainCheck};
-use raftlab_suites::one_server::ServerCheck;
 use raftlab_suites::samples::{PROGRESS, SAMPLES, WHOLE_SEARCH};
 use raftlab_traces::gallery::Counterexample;
 

@@ -9,6 +9,7 @@ use raftlab_engine::Limit;
 use raftlab_guided::{Aim, Covered, DEFAULT_BUDGET, Found, Guided};
 use raftlab_suites::samples::{Sample, Subject};
 use raftlab_terminal::console::{Console, fit};
+use raftlab_traces::execution::Execution;
 use raftlab_viewer::overview::Part;
 use serde_json::{Value, json};
 
@@ -42,11 +43,8 @@ pub(crate) fn explanation(result: &GuidedResult) -> String {
         }
         (Some(Found { violation, .. }), _) => format!(
             "“{}” is violated in step {}",
-            violation
-                .execution
-                .broken_obligation(violation.property)
-                .unwrap_or(violation.property.name),
-            violation.execution.steps.len()
+            violation.name(),
+            violation.steps()
         ),
         (None, Some(why)) => format!("undecided: no violation so far, but {why}"),
         (None, None) => why_vacuous(result).unwrap_or_else(|| {
@@ -78,7 +76,7 @@ pub(crate) fn text(
         "{}{}trace   {}\n",
         fit(&heading),
         counterexample(
-            &violation.execution,
+            &Execution::of_violation(violation),
             violation.property,
             plan.without,
             console
@@ -159,7 +157,7 @@ pub(crate) fn result_json(result: &GuidedResult, trace: Option<&Path>) -> Value 
             "property": violation.property.name,
             "world": bounds.to_string(),
             "bounds": bounds,
-            "steps": violation.execution.steps.len(),
+            "steps": violation.steps(),
             "trace": trace,
         });
     }

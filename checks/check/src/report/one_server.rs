@@ -1,9 +1,7 @@
 //! Results of the checks of one server, as text and as JSON.
 
 use raftlab_common::format::grouped;
-use raftlab_suites::one_server::{
-    CaseViolation, Ending, ServerCheck, ServerResult, StepsViolation,
-};
+use raftlab_one_server::{CaseViolation, Ending, ServerCheck, ServerResult, StepsViolation};
 use raftlab_terminal::console::{Console, fit, text_width, wrap_words};
 use raftlab_traces::gallery::Counterexample;
 use raftlab_viewer::draw;

@@ -4,8 +4,8 @@ use std::path::Path;
 
 use raftlab_common::Verdict;
 use raftlab_common::format::grouped;
+use raftlab_one_server::ServerResult;
 use raftlab_suites::catalogue::Tier;
-use raftlab_suites::one_server::ServerResult;
 use raftlab_traces::gallery::counted_states;
 use raftlab_viewer::overview::{self, Part};
 

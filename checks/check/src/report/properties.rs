@@ -1,8 +1,9 @@
 //! The result for each property in one world, and the gaps in the search's coverage.
 
+use raftlab_actors::budgets::UnreachedBound;
 use raftlab_actors::main_properties::SINGLE_STEP_MEMBERSHIP;
 use raftlab_actors::witness::READ_AFTER_WRITE;
-use raftlab_actors::{Property, Tolerates, UnreachedBound};
+use raftlab_actors::{Property, Tolerates};
 use raftlab_search::SearchResult;
 use raftlab_suites::main_checks::MainCheck;
 use raftlab_terminal::console::Console;
@@ -156,7 +157,7 @@ pub(super) fn json(result: &SearchResult) -> Value {
             "kind": if property.is_liveness() { "liveness" } else { "always" },
             "violated": violation.is_some(),
             "exercised": result.has_exercised(property),
-            "depth": violation.map(|violation| violation.execution.steps.len()),
+            "depth": violation.map(|violation| violation.steps()),
         })
     };
     let of_situation = |&(name, depth): &(&str, Option<usize>)| {

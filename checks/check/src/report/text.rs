@@ -51,13 +51,11 @@ pub(crate) fn counterexample(
 ) -> String {
     let ending = execution.ending(Some(property));
     let property = ending.as_ref().map_or(property, |ending| ending.property);
-    let title = match execution.broken_obligation(property) {
-        Some(name) => format!("The proof obligation “{name}” is violated."),
-        None => format!(
-            "The {} “{}” is violated.",
-            noun(property.class),
-            property.name
-        ),
+    let name = property.name_in(&execution.last().servers());
+    let title = if name == property.name {
+        format!("The {} “{name}” is violated.", noun(property.class))
+    } else {
+        format!("The proof obligation “{name}” is violated.")
     };
     let stream = execution.stream_to(&title, ending.as_ref());
     let picture = picture(&stream, console);

@@ -7,6 +7,7 @@ use raftlab_common::format::grouped;
 use raftlab_search::SearchResult;
 use raftlab_suites::experiment::Experiment;
 use raftlab_terminal::console::{Console, fit};
+use raftlab_traces::execution::Execution;
 use raftlab_traces::gallery::Counterexample;
 use serde_json::{Value, json};
 
@@ -42,14 +43,16 @@ pub(crate) fn outcome_without_rule(
     };
 
     if let Some(violation) = &result.violation {
-        let steps = violation.execution.steps.len();
+        let steps = violation.steps();
         let property = violation.property;
         let outcome = format!(
             "without this rule, {} is violated after {steps} steps",
             property.name
         );
         let picture = picture(
-            &trial.entry.stream_of(&violation.execution, property),
+            &trial
+                .entry
+                .stream_of(&Execution::of_violation(violation), property),
             console,
         );
         return format!(
@@ -137,5 +140,5 @@ pub(crate) fn json(experiment: &Experiment, trace_path: Option<&Path>) -> Value 
 /// Returns the length of the counterexample without the rule, if there is one.
 fn steps_to_violation(experiment: &Experiment) -> Option<usize> {
     let violation = experiment.without_rule.violation.as_ref()?;
-    Some(violation.execution.steps.len())
+    Some(violation.steps())
 }

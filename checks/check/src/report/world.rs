@@ -2,12 +2,13 @@
 
 use std::path::Path;
 
-use raftlab_actors::{Lifetime, RaftModel};
+use raftlab_actors::Lifetime;
 use raftlab_common::Verdict;
 use raftlab_common::format::{grouped, size};
 use raftlab_engine::{Growth, Mode, Report};
-use raftlab_search::{Engine, Method, SearchResult};
+use raftlab_search::{Engine, Method, RaftSystem, SearchResult};
 use raftlab_terminal::console::{self, Console, fit, wrap_words};
+use raftlab_traces::execution::Execution;
 use raftlab_traces::gallery::counted_states;
 
 use super::properties;
@@ -99,7 +100,7 @@ pub(crate) fn text(
         let violation = result.violation.iter();
         text.extend(violation.map(|violation| {
             counterexample(
-                &violation.execution,
+                &Execution::of_violation(violation),
                 violation.property,
                 plan.without,
                 console,
@@ -282,7 +283,7 @@ pub(crate) fn kept(result: &SearchResult) -> Vec<String> {
 }
 
 /// Describes the work and the memory of a search.
-fn figures(report: &Report<RaftModel>) -> String {
+fn figures(report: &Report<RaftSystem>) -> String {
     let transitions = grouped(report.progress.generated);
     let rate = grouped(report.progress.rate());
     let memory = size(report.peak_bytes as u64);
@@ -290,7 +291,7 @@ fn figures(report: &Report<RaftModel>) -> String {
 }
 
 /// Returns lines about what a search has moved to disk, and about its processes.
-fn resources(report: &Report<RaftModel>) -> Vec<String> {
+fn resources(report: &Report<RaftSystem>) -> Vec<String> {
     let mut lines = Vec::new();
     if let Some(spilled) = &report.spilled {
         lines.push(format!(
@@ -341,7 +342,7 @@ fn actions(result: &SearchResult) -> String {
 }
 
 /// Describes the probability of missed states. Random walks have none.
-fn odds(report: &Report<RaftModel>, method: &Method) -> Option<String> {
+fn odds(report: &Report<RaftSystem>, method: &Method) -> Option<String> {
     if method.engine == Engine::StaterightSimulation {
         return None;
     }
@@ -367,9 +368,8 @@ fn explanation_of(result: &SearchResult) -> String {
         };
     };
 
-    let obligation = violation.execution.broken_obligation(violation.property);
-    let property = obligation.unwrap_or(violation.property.name);
-    let steps = violation.execution.steps.len();
+    let property = violation.name();
+    let steps = violation.steps();
     let shortest = if violation.shortest {
         " (the shortest way)"
     } else {

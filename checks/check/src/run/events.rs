@@ -2,9 +2,9 @@
 
 use raftlab_engine::Progress;
 use raftlab_guided::{Covered, Guided};
+use raftlab_one_server::ServerCheck;
 use raftlab_search::SearchResult;
 use raftlab_suites::main_checks::MainCheck;
-use raftlab_suites::one_server::ServerCheck;
 
 use super::outcomes::{MainResult, TrialResult};
 use crate::plan::Trial;

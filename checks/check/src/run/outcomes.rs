@@ -6,12 +6,12 @@ use raftlab_actors::Bounds;
 use raftlab_ask::{Answer, Question};
 use raftlab_common::{Failure, Verdict};
 use raftlab_guided::{Covered, Found};
+use raftlab_one_server::ServerResult;
 use raftlab_search::{Engine, SearchResult};
 use raftlab_suites::allowances::need_of;
 use raftlab_suites::catalogue::Suite;
 use raftlab_suites::experiment::Experiment;
 use raftlab_suites::main_checks::MainCheck;
-use raftlab_suites::one_server::ServerResult;
 use raftlab_suites::second_opinion::SecondOpinion;
 
 use crate::plan::{GuidedJob, Trial, WorldJob};
@@ -140,7 +140,7 @@ impl MainResult {
         let violation = refutation.violation.as_ref();
         let failure = violation
             .filter(|_| check.is_violated_in(refutation))
-            .map(|violation| (violation.property.name, violation.execution.steps.len()));
+            .map(|violation| (violation.property.name, violation.steps()));
         let verdict = if failure.is_some() {
             Verdict::Verified
         } else if violation.is_some() || refutation.is_complete() {

@@ -2,17 +2,17 @@
 
 use std::time::Duration;
 
+use raftlab_actors::Violation;
 use raftlab_actors::{Class, MessageKinds, Property};
 use raftlab_ask::{Answer, Question};
 use raftlab_common::Verdict;
 use raftlab_core::Body;
 use raftlab_engine::Limit;
 use raftlab_guided::Covered;
+use raftlab_one_server::ServerResult;
 use raftlab_search::SearchResult;
-use raftlab_suites::one_server::ServerResult;
 use raftlab_suites::samples::Subject;
 use raftlab_suites::second_opinion::SecondOpinion;
-use raftlab_traces::execution::Violation;
 use raftlab_traces::gallery::Counterexample;
 
 use super::outcomes::{GuidedResult, MainResult, Outcome, TrialResult, WorldResult};
@@ -187,13 +187,9 @@ impl<'p> Results<'p> {
     /// Returns the class and the name of what was found to be broken, if anything was.
     pub fn broken(&self) -> Option<(Class, &'static str)> {
         let of_server = self.servers.iter().find_map(ServerResult::worst);
-        let of_cluster = self.violation().map(|found| {
-            let obligation = found.execution.broken_obligation(found.property);
-            (
-                found.property.class,
-                obligation.unwrap_or(found.property.name),
-            )
-        });
+        let of_cluster = self
+            .violation()
+            .map(|found| (found.property.class, found.name()));
         of_server
             .map(|broken| (broken.class(), broken.name))
             .or(of_cluster)

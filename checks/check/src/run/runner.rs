@@ -127,7 +127,12 @@ impl Runner<'_> {
             }
             Job::OneServer(check, without, method) => {
                 self.tell(Activity::OneServer(*check));
-                Outcome::Server(check.run(*without, allowed, &self.stoppable(method)))
+                let (method, start) = (self.stoppable(method), Instant::now());
+                // The limit on states also limits the steps of a sample.
+                let must_stop = |steps| {
+                    method.must_stop(start) || method.max_states.is_some_and(|max| steps >= max)
+                };
+                Outcome::Server(check.run(*without, allowed, &must_stop))
             }
             Job::SecondOpinion(main, method) => {
                 self.tell(Activity::SecondOpinion);

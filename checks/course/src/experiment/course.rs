@@ -1,7 +1,7 @@
 //! The experiments of the course.
 
-use raftlab_monitoring::roles::leaderless;
 use raftlab_runner::Record;
+use raftlab_runner::monitoring::roles::leaderless;
 use raftlab_runner::report::Analysis;
 use raftlab_workload::operation::Outcome;
 

@@ -1,8 +1,8 @@
 //! The charts of an incident, and its alerts. Both use only what monitoring and clients have seen, and never the faults.
 
 use raftlab_common::format::float;
-use raftlab_monitoring::Sample;
 use raftlab_runner::Record;
+use raftlab_runner::monitoring::Sample;
 use raftlab_scenario::KEY_PREFIX;
 use raftlab_viewer::stream::Curve;
 

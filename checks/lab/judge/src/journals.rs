@@ -53,8 +53,8 @@ use std::num::NonZeroUsize;
 use std::path::PathBuf;
 
 use raftlab_actors::{Server, Weakening};
+use raftlab_api::peers::Peers;
 use raftlab_core::{Rule, ServerId};
-use raftlab_replica::network::peers::Peers;
 use raftlab_replica::store::{SESSIONS_MAX, Store};
 use raftlab_replica::telemetry::journal::Record;
 

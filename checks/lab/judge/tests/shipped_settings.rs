@@ -1,9 +1,9 @@
 //! The checks of one server cannot import the server, so they have a copy of its default settings. This test keeps the
 //! copy true.
 
+use raftlab_api::protocol::Protocol;
 use raftlab_core::DiskIo;
-use raftlab_replica::replica::protocol::Protocol;
-use raftlab_suites::one_server::{SHIPPED_FEATURES, shipped_limits};
+use raftlab_one_server::{SHIPPED_FEATURES, shipped_limits};
 
 #[test]
 fn one_server_is_checked_with_the_default_settings_of_the_server() {

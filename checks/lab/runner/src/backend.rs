@@ -19,16 +19,16 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
+use raftlab_api::{Consistency, StatusDocument};
 use raftlab_common::Failure;
 use raftlab_core::ServerId;
-use raftlab_monitoring::metrics;
-use raftlab_replica::api::{Consistency, StatusDocument};
 use raftlab_replica::replica::PendingWork;
 use raftlab_replica::telemetry::metrics::Metrics;
 use raftlab_scenario::{Expected, Injection, Load, Proposal};
 pub use raftlab_sim::JoinMode;
 use raftlab_workload::operation::{Action, Outcome};
 
+use crate::monitoring::metrics;
 use crate::record::Journals;
 
 /// A result that may take time. The simulator computes it in virtual time, so it is ready at once.

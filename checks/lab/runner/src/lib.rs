@@ -29,11 +29,11 @@
 //! | [`backend`], [`simulated`] | what the servers run on, and the simulator as such a backend |
 //! | [`recording`], [`record`] | a run in progress, and the typed facts that it leaves |
 //! | [`transcript`], [`report`] | words, figures and the verdict, as functions of the record |
-//! | [`one_replica`] | random walks of one replica, which need no scenario |
+//! | [`monitoring`] | what monitoring sees: samples, events and throughput |
 
 pub mod backend;
 pub mod cluster;
-pub mod one_replica;
+pub mod monitoring;
 pub mod play;
 pub mod record;
 pub mod recording;

@@ -11,11 +11,10 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use raftlab_api::Consistency;
+use raftlab_api::chaos::FaultCount;
 use raftlab_common::{Failure, micros};
 use raftlab_core::ServerId;
-use raftlab_monitoring::{EventLine, Monitoring, Sample, Second, Span, seconds};
-use raftlab_replica::api::Consistency;
-use raftlab_replica::faults::chaos::FaultCount;
 use raftlab_scenario::{Command, Expect, Load, Measure, Operate, REQUEST_TIMEOUT, Scenario};
 use raftlab_sim::Moment;
 use raftlab_workload::operation::Operation;
@@ -23,6 +22,7 @@ use serde::{Deserialize, Serialize};
 
 pub use self::change::{Change, ChangeKind, ServerFailure};
 use self::measured::Measured;
+use crate::monitoring::{EventLine, Monitoring, Sample, Second, Span, seconds};
 use crate::simulated;
 
 /// Everything that a finished run leaves.

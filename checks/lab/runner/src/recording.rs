@@ -9,17 +9,17 @@ use std::fmt;
 use std::time::Duration;
 
 use parking_lot::{MappedMutexGuard, Mutex, MutexGuard};
+use raftlab_api::StatusDocument;
 use raftlab_common::Failure;
 use raftlab_common::suggest::unknown;
 use raftlab_core::ServerId;
-use raftlab_monitoring::Sample;
-use raftlab_replica::api::StatusDocument;
 use raftlab_scenario::{Command, Proposal};
 
 use self::clients::Clients;
 pub use self::clients::{Invocation, LoadListener, Tally};
 pub use self::fired::FaultCounts;
 pub use self::gaps::{PULSE_EVERY, describe_gap};
+use crate::monitoring::Sample;
 use crate::record::{Change, ChangeKind, Entry, Fact, Record, ServerFailure, Setup, Story};
 
 /// Interval between two samples of a server's status and metrics, in microseconds.

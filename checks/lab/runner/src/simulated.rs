@@ -20,10 +20,10 @@ use std::time::Duration;
 
 use futures_util::FutureExt;
 use parking_lot::{Mutex, MutexGuard};
-use raftlab_actors::{catch_panic, located_panic_message, panic_message};
+use raftlab_api::{Consistency, StatusDocument};
+use raftlab_common::panics::{catch_panic, located_panic_message, panic_message};
 use raftlab_core::{Change, ServerId, Span, Time};
 use raftlab_judge::journals::Recorder;
-use raftlab_replica::api::{Consistency, StatusDocument};
 use raftlab_workload::load::STOP_TIMEOUT;
 use raftlab_workload::operation::Outcome;
 

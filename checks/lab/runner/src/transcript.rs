@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use raftlab_api::event::{Event, EventKind};
 use raftlab_common::format::duration;
 use raftlab_core::ServerId;
-use raftlab_monitoring::Second;
-use raftlab_replica::telemetry::event::{Event, EventKind};
 use raftlab_scenario::{Command, Expected, ExpectedOutcome, Time};
 
+use crate::monitoring::Second;
 use crate::record::{Checked, Entry, Fact, Record};
 use crate::recording::describe_gap;
 use crate::report::configurations::Members;
@@ -66,7 +66,7 @@ impl Narrator {
             Fact::Gap(gap) => gap.from_us,
             _ => entry.at_us,
         };
-        let seconds = raftlab_monitoring::seconds(at_us.saturating_sub(self.start_us));
+        let seconds = crate::monitoring::seconds(at_us.saturating_sub(self.start_us));
         let mut lines = Vec::new();
         if let Some((subject, text)) = told {
             lines.push(Line {
@@ -163,7 +163,7 @@ impl Narrator {
         let seconds = std::mem::take(&mut self.untold);
         let until_us = seconds.last()?.at_us;
         let since_us = std::mem::replace(&mut self.untold_since_us, until_us);
-        let length = raftlab_monitoring::seconds(until_us.saturating_sub(since_us));
+        let length = crate::monitoring::seconds(until_us.saturating_sub(since_us));
 
         let total = Second::total(&seconds);
         let mut text = format!("last {length:.1} s: {total}");

@@ -31,7 +31,9 @@ fn catches_up(kilobytes: u32, speed: f64, delay_ms: u32, limit: f64) -> Option<f
                 .peer("n3")
                 .is_some_and(|n3| float(n3.lag) <= healthy_lag)
         })?;
-    Some(raftlab_monitoring::seconds(caught_up.at_us - started_us))
+    Some(raftlab_runner::monitoring::seconds(
+        caught_up.at_us - started_us,
+    ))
 }
 
 fn assert_catches_up(kilobytes: u32, speed: f64, delay_ms: u32) {

@@ -4,10 +4,10 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use raftlab_api::protocol::FLAGS;
+use raftlab_api::{Consistency, KvRequest, MemberRequest};
 use raftlab_judge::journals::brief;
-use raftlab_replica::api::{Consistency, KvRequest, MemberRequest};
 use raftlab_replica::replica::ReplicaLimits;
-use raftlab_replica::replica::protocol::FLAGS;
 use raftlab_runner::record::{Fact, Samples, ServerFailure};
 use raftlab_runner::report::Check;
 use raftlab_runner::simulated::spec;

@@ -1,7 +1,7 @@
 //! Counts of fired faults.
 
+use raftlab_api::chaos::FaultCount;
 use raftlab_core::ServerId;
-use raftlab_replica::faults::chaos::FaultCount;
 use raftlab_runner::Verdict;
 use raftlab_runner::recording::FaultCounts;
 

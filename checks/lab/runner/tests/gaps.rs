@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use raftlab_common::{Failure, exit};
-use raftlab_monitoring::Span;
+use raftlab_runner::monitoring::Span;
 use raftlab_runner::record::Entry;
 use raftlab_runner::record::Fact;
 use raftlab_runner::recording::Recording;

@@ -1,9 +1,9 @@
 //! Reports of runs on other systems, which come from the logs on their disks and a few samples.
 
-use raftlab_monitoring::PeerSample;
-use raftlab_monitoring::Sample;
-use raftlab_replica::telemetry::event::EventKind;
-use raftlab_replica::telemetry::role::Role;
+use raftlab_api::event::EventKind;
+use raftlab_api::role::Role;
+use raftlab_runner::monitoring::PeerSample;
+use raftlab_runner::monitoring::Sample;
 use raftlab_runner::record::disk_log::DiskWrite;
 use raftlab_runner::report::Check;
 use raftlab_runner::{Journals, Report, Verdict};

@@ -1,8 +1,8 @@
 //! The figures and the page of a report.
 
-use raftlab_monitoring::roles::{RoleInterval, State, Timeline};
-use raftlab_monitoring::{Sample, Span};
-use raftlab_replica::telemetry::role::{Role, RoleReason};
+use raftlab_api::role::{Role, RoleReason};
+use raftlab_runner::monitoring::roles::{RoleInterval, State, Timeline};
+use raftlab_runner::monitoring::{Sample, Span};
 use raftlab_runner::record::{Entry, Fact, ServerFailure};
 use raftlab_runner::report::failovers::Failover;
 use raftlab_runner::report::outages::last_worked_us;

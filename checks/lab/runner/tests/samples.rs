@@ -1,8 +1,8 @@
 //! Samples of simulated servers, which are made from values, are the same as those of real ones, which are made from text.
 
 use raftlab_core::{ServerId, Time};
-use raftlab_monitoring::Sample;
 use raftlab_replica::telemetry::metrics::page;
+use raftlab_runner::monitoring::Sample;
 use raftlab_runner::simulated::spec;
 use raftlab_sim::{JoinMode, NoObserver, Simulation};
 

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use raftlab_api::chaos::FaultCount;
+use raftlab_api::event::{Event, EventKind};
+use raftlab_api::role::{Role, RoleReason};
 use raftlab_core::{Membership, ServerId, Voters};
 use raftlab_judge::history::HistoryReport;
-use raftlab_monitoring::{EventLine, Sample, Second, Span};
-use raftlab_replica::faults::chaos::FaultCount;
-use raftlab_replica::telemetry::event::{Event, EventKind};
-use raftlab_replica::telemetry::role::{Role, RoleReason};
+use raftlab_runner::monitoring::{EventLine, Sample, Second, Span};
 use raftlab_runner::record::{Change, ChangeKind, Entry, Fact, ServerFailure};
 use raftlab_runner::report::{Check, Replay};
 use raftlab_runner::{Record, Report, Setup, Verdict};

@@ -1,10 +1,10 @@
 //! Verdicts: a run that passes, and each reason why a run can fail.
 
+use raftlab_api::event::EventKind;
+use raftlab_api::role::Role;
 use raftlab_common::Failure;
 use raftlab_judge::history::HistoryReport;
-use raftlab_monitoring::{PeerSample, Sample};
-use raftlab_replica::telemetry::event::EventKind;
-use raftlab_replica::telemetry::role::Role;
+use raftlab_runner::monitoring::{PeerSample, Sample};
 use raftlab_runner::record::{ChangeKind, ServerFailure, Story};
 use raftlab_runner::report::Check;
 use raftlab_runner::{Record, Report, Verdict};

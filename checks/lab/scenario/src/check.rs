@@ -3,9 +3,9 @@
 
 use std::collections::BTreeSet;
 
+use raftlab_api::protocol::{FLAGS, Protocol};
 use raftlab_common::suggest::{similar, unknown};
 use raftlab_core::ServerId;
-use raftlab_replica::replica::protocol::{FLAGS, Protocol};
 
 use crate::{
     Command, Expect, Expected, Fault, Member, Mistake, Operate, Proposal, Statement, Target,

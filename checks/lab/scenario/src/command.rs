@@ -3,8 +3,8 @@
 use std::fmt;
 use std::time::Duration;
 
+use raftlab_api::Consistency;
 use raftlab_core::ServerId;
-use raftlab_replica::api::Consistency;
 use raftlab_workload::load::{Mix, Plan};
 use raftlab_workload::operation::Action;
 use serde::{Deserialize, Serialize};

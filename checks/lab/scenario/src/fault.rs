@@ -11,10 +11,10 @@ use std::fmt;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use raftlab_api::chaos::Damage;
+use raftlab_api::chaos::{DiskFault, LinkFault, millis};
 use raftlab_common::duration;
 use raftlab_core::ServerId;
-use raftlab_replica::faults::chaos::{DiskFault, LinkFault, millis};
-use raftlab_replica::storage::wal::Damage;
 use serde::{Deserialize, Serialize};
 
 use crate::words::{Form, Parsed, Time, Word, Words, list, option};

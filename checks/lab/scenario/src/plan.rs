@@ -13,8 +13,8 @@ use std::collections::VecDeque;
 use std::mem;
 use std::time::Duration;
 
+use raftlab_api::chaos::Damage;
 use raftlab_core::ServerId;
-use raftlab_replica::storage::wal::Damage;
 
 pub use self::ending::{Check, LIVENESS, LargeCheck};
 use self::ending::{each, lost_by};

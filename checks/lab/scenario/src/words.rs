@@ -5,10 +5,10 @@ use std::ops::RangeInclusive;
 use std::str::FromStr;
 use std::time::Duration;
 
+use raftlab_api::peers;
 use raftlab_common::duration;
 use raftlab_common::suggest::{similar, unknown};
 use raftlab_core::ServerId;
-use raftlab_replica::network::peers;
 
 use crate::{Mistake, Target};
 

@@ -1,7 +1,7 @@
 //! Faults, and the injections that they consist of.
 
+use raftlab_api::chaos::LinkFault;
 use raftlab_core::ServerId;
-use raftlab_replica::faults::chaos::LinkFault;
 use raftlab_scenario::{Fault, Injection, Target};
 
 #[test]

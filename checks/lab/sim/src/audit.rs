@@ -24,6 +24,7 @@ pub(crate) mod status;
 
 use std::collections::BTreeMap;
 
+use raftlab_api::role::Role;
 use raftlab_core::{Answer, Body, Durable, Effects, Index, Input, LogId, Span, Stored, Term, Time};
 use raftlab_replica::audit::{AuditResult, Mismatch, equal, equal_durable, within};
 use raftlab_replica::replica::{
@@ -32,7 +33,6 @@ use raftlab_replica::replica::{
 use raftlab_replica::storage::disk::{Disk, MemoryDisk};
 use raftlab_replica::storage::snapshots::{Job, SnapshotInput};
 use raftlab_replica::storage::wal::{Wal, snapshot_name};
-use raftlab_replica::telemetry::role::Role;
 use raftlab_replica::telemetry::status::Status;
 
 pub(crate) use self::core_steps::CoreSteps;

@@ -6,11 +6,12 @@
 use std::num::NonZeroUsize;
 use std::sync::Arc;
 
+use raftlab_api::peers::{Address, Peers};
+use raftlab_api::protocol::Settings;
 use raftlab_core::{Batch, Config, ConfigError, Durable, Entry, Index, ServerId, Time, Write};
 use raftlab_replica::audit::{AuditResult, equal_durable};
 use raftlab_replica::network::endpoint::{Endpoint, OtherCluster};
-use raftlab_replica::network::peers::{Address, Peers};
-use raftlab_replica::replica::{Observer, Output, Replica, ReplicaInput, ReplicaLimits, Settings};
+use raftlab_replica::replica::{Observer, Output, Replica, ReplicaInput, ReplicaLimits};
 use raftlab_replica::storage::amnesia::{Amnesia, AmnesiaGuard, GuardError};
 use raftlab_replica::storage::disk::{Disk, Fault, MemoryDisk};
 use raftlab_replica::storage::snapshots::{self, JobError, Snapshots};

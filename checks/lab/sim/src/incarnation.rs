@@ -8,12 +8,14 @@ use std::mem;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
+use raftlab_api::chaos::DiskFault;
+use raftlab_api::event::EventKind;
 use raftlab_common::micros;
 use raftlab_core::{
     Body, ChunkToSend, Compaction, Index, Input as CoreInput, LogId, Message, Raft, ServerId,
     Snapshot, Span, Time, Write,
 };
-use raftlab_replica::faults::chaos::{DiskFault, Fault, FaultCounters};
+use raftlab_replica::faults::chaos::{Fault, FaultCounters};
 use raftlab_replica::faults::clock::Clock;
 use raftlab_replica::network::endpoint::{Datagram, Effects};
 use raftlab_replica::network::wire::Codec;
@@ -23,7 +25,6 @@ use raftlab_replica::storage::disk::MemoryDisk;
 use raftlab_replica::storage::snapshots::{self, Done, Job, SnapshotInput};
 use raftlab_replica::storage::wal::snapshot_name;
 use raftlab_replica::store::Store;
-use raftlab_replica::telemetry::event::EventKind;
 use raftlab_replica::telemetry::status::Status;
 use raftlab_replica::telemetry::syncs::SyncDurations;
 use rand_chacha::ChaCha8Rng;

@@ -2,9 +2,9 @@
 
 use std::fmt;
 
+use raftlab_api::event::EventKind;
 use raftlab_core::{Body, Flow, Message, Payload, Raft, Time};
 use raftlab_replica::replica::Replica;
-use raftlab_replica::telemetry::event::EventKind;
 
 /// Something that has happened to a server during its work on a snapshot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -4,21 +4,25 @@ use std::net::SocketAddr;
 use std::num::NonZeroUsize;
 use std::sync::Arc;
 
+use raftlab_api::chaos::Damage;
+use raftlab_api::chaos::DiskFault;
+use raftlab_api::event::EventKind;
+use raftlab_api::peers::{Address, Peers};
+use raftlab_api::protocol::Settings;
 use raftlab_core::{
     Compaction, Config, ConfigError, DiskIo, Features, Index, Limits, ServerId, Time, Timing,
     Voters, Write,
 };
-use raftlab_replica::faults::chaos::{DiskFault, Fault, FaultCounters, Links};
+use raftlab_replica::faults::chaos::{Fault, FaultCounters, Links};
 use raftlab_replica::faults::clock::{Clock, TRUE_RATE_PPM};
-use raftlab_replica::network::peers::{Address, Peers};
 use raftlab_replica::network::wire::{Codec, Key};
-use raftlab_replica::replica::{Observer, PendingWork, Replica, ReplicaLimits, Settings};
+use raftlab_replica::replica::{Observer, PendingWork, Replica, ReplicaLimits};
 use raftlab_replica::storage::amnesia::GuardError;
 use raftlab_replica::storage::disk::{self, Disk, MemoryDisk};
 use raftlab_replica::storage::snapshots::JobError;
-use raftlab_replica::storage::wal::{Damage, Identity, Wal};
+use raftlab_replica::storage::wal;
+use raftlab_replica::storage::wal::{Identity, Wal};
 use raftlab_replica::store::FoundingId;
-use raftlab_replica::telemetry::event::EventKind;
 use raftlab_replica::telemetry::metrics::Metrics;
 use raftlab_replica::telemetry::status::Status;
 use raftlab_replica::telemetry::syncs::SyncDurations;
@@ -447,7 +451,7 @@ impl SimulatedServer {
         // Take the disk as a restart of the machine leaves it if no unsynced write is lost.
         self.disk = self.disk.crash(|| true);
         let random = usize::try_from(rng.next_u32()).unwrap_or(0);
-        let place = damage.inject(&self.disk, random).ok()??;
+        let place = wal::inject(damage, &self.disk, random).ok()??;
         self.injected_damage.log_is_damaged = true;
         Some(place)
     }
@@ -458,7 +462,7 @@ impl SimulatedServer {
         // A pending `fail-write` would hit the damage instead of the server, so it is cancelled.
         self.disk.inject_fault(u64::MAX, disk::Fault::Error);
         let random = usize::try_from(rng.next_u32()).unwrap_or(0);
-        let (file, offset) = Damage::Snapshot.inject(&self.disk, random).ok()??;
+        let (file, offset) = wal::inject(Damage::Snapshot, &self.disk, random).ok()??;
 
         self.injected_damage.log_is_damaged = true;
         if let Some(incarnation) = &mut self.incarnation {

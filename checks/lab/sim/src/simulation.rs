@@ -13,11 +13,11 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use raftlab_api::event::{Event, EventKind};
 use raftlab_core::{Config, LogId, ServerId, Span, Time};
 use raftlab_replica::faults::queue::Queue;
 use raftlab_replica::replica::Request;
 use raftlab_replica::storage::wal::snapshot_name;
-use raftlab_replica::telemetry::event::{Event, EventKind};
 use raftlab_replica::telemetry::status::Status;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{Rng, SeedableRng};

@@ -13,9 +13,9 @@ use std::collections::{BTreeSet, VecDeque};
 use std::fmt::Display;
 use std::mem;
 
+use raftlab_api::peers::Peers;
 use raftlab_core::{Body, Config, Durable, Entry, Input, LogId, Message, Span, Time};
 use raftlab_replica::audit::{AuditResult, equal};
-use raftlab_replica::network::peers::Peers;
 use raftlab_replica::replica::{Replica, ReplicaInput, Request};
 use raftlab_replica::storage::disk::MemoryDisk;
 use raftlab_replica::storage::snapshots::{Job, SnapshotInput};

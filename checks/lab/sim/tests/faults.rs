@@ -1,7 +1,7 @@
 //! Faults for tests.
 
+use raftlab_api::chaos::LinkFault;
 use raftlab_core::ServerId;
-use raftlab_replica::faults::chaos::LinkFault;
 use raftlab_sim::Simulation;
 
 use crate::support::servers;

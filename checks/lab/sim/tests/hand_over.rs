@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
+use raftlab_api::chaos::DiskFault;
 use raftlab_core::{Change, ServerId};
-use raftlab_replica::faults::chaos::DiskFault;
 use raftlab_sim::{ClientRequest, ClientResponse, NoBugs, Simulation};
 
 use crate::clients::{request, run_for};

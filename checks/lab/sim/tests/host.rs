@@ -2,11 +2,12 @@
 
 use std::sync::Arc;
 
+use raftlab_api::protocol::Settings;
 use raftlab_core::{
     Config, DiskIo, Durable, Input, ServerId, Span, Term, Time, Timer, Timing, Voters, Write,
 };
+use raftlab_replica::replica::ReplicaInput;
 use raftlab_replica::replica::ReplicaLimits;
-use raftlab_replica::replica::{ReplicaInput, Settings};
 use raftlab_replica::storage::disk::MemoryDisk;
 use raftlab_replica::storage::wal::{Identity, Wal};
 use raftlab_replica::store::SESSIONS_MAX;

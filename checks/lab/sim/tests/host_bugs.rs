@@ -3,13 +3,13 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use raftlab_api::chaos::Damage;
+use raftlab_api::chaos::LinkFault;
 use raftlab_core::{
     AppendResult, Body, Entry, Features, Lease, Message, Payload, Raft, ReadMode, ServerId, Span,
     Time, Write,
 };
-use raftlab_replica::faults::chaos::LinkFault;
 use raftlab_replica::replica::Request;
-use raftlab_replica::storage::wal::Damage;
 use raftlab_replica::store::{Command, Operation};
 use raftlab_sim::{ClientRequest, ClientResponse, Flaw, HostBugs, NoBugs, Simulation, Spec};
 

@@ -1,9 +1,10 @@
 //! The replies that a request can get.
 
+use raftlab_api::protocol::Settings;
 use raftlab_core::{
     Config, DiskIo, Durable, Index, Input, LogId, ServerId, Span, Time, Timer, Timing, Voters,
 };
-use raftlab_replica::replica::{Replica, ReplicaInput, Reply, Request, Settings};
+use raftlab_replica::replica::{Replica, ReplicaInput, Reply, Request};
 use raftlab_replica::store::{Applied, Command, Operation, Store};
 use raftlab_sim::ClientId;
 use raftlab_sim::pending_requests::PendingRequests;

@@ -2,12 +2,13 @@
 
 use std::sync::Arc;
 
+use raftlab_api::chaos::Damage;
+use raftlab_api::chaos::{DiskFault, LinkFault};
+use raftlab_api::role::Role;
 use raftlab_core::Timing;
 use raftlab_core::{DiskIo, Features, Lease, ReadMode, ServerId, Span, Time};
-use raftlab_replica::faults::chaos::{DiskFault, Fault, LinkFault};
-use raftlab_replica::storage::wal::Damage;
+use raftlab_replica::faults::chaos::Fault;
 use raftlab_replica::store::{Bytes, Operation, Response};
-use raftlab_replica::telemetry::role::Role;
 use raftlab_sim::host::StartError;
 use raftlab_sim::{ClientRequest, ClientResponse, JoinMode, NoBugs, Simulation, Spec};
 
@@ -153,8 +154,7 @@ fn a_crashed_leader_is_replaced() {
     let second = elect_leader(&mut simulation);
     assert!(second != first && simulation.status(second).unwrap().term > term);
     let notes = simulation.take_events();
-    let became_leader =
-        |note: &&raftlab_replica::telemetry::event::Event| note.role() == Some(Role::Leader);
+    let became_leader = |note: &&raftlab_api::event::Event| note.role() == Some(Role::Leader);
     assert_eq!(notes.iter().filter(became_leader).count(), 2, "{notes:?}");
 }
 

@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
+use raftlab_api::role::Role;
 use raftlab_core::{Change, Compaction, Features, ServerId};
 use raftlab_replica::store::Operation;
-use raftlab_replica::telemetry::role::Role;
 use raftlab_sim::{
     ClientRequest, ClientResponse, Durations, Flaw, HostBugs, JoinMode, NoBugs, NoObserver,
     Simulation, Spec,

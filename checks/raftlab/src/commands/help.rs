@@ -87,7 +87,7 @@ pub fn grouped(program: clap::Command) -> clap::Command {
 
 /// Returns the program for its manual page, with the commands that parse their own command lines.
 pub fn whole(program: clap::Command) -> clap::Command {
-    let client = raftlab_client::commands::Cli::command().name("client");
+    let client = crate::client::Cli::command().name("client");
     let server = raftlab_server::program::Flags::command().name("server");
     with_closing_text(program)
         .mut_subcommand("client", |_| client)

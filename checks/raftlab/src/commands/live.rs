@@ -9,10 +9,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use clap::Args;
+use raftlab_api::chaos::FaultCount;
 use raftlab_common::format::counted;
 use raftlab_common::{Failure, exit};
 use raftlab_core::ServerId;
-use raftlab_replica::faults::chaos::FaultCount;
 use raftlab_runner::cluster::Cluster;
 use raftlab_runner::record::Fact;
 use raftlab_runner::recording::Listener;

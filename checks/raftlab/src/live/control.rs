@@ -15,11 +15,11 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use raftlab_api::chaos::FaultCount;
 use raftlab_client::client::{Events, HttpRequest, ServerHandle};
 use raftlab_common::{Failure, exit, os};
 use raftlab_core::ServerId;
-use raftlab_monitoring::Second;
-use raftlab_replica::faults::chaos::FaultCount;
+use raftlab_runner::monitoring::Second;
 use raftlab_terminal::rundir::follow_latest;
 use serde::{Deserialize, Serialize};
 use tokio::net::TcpListener;

@@ -15,11 +15,11 @@ use std::sync::Arc;
 
 use fs_err::{self as fs, DirEntry, File};
 use parking_lot::Mutex;
+use raftlab_api::event::Event;
 use raftlab_common::untrusted::printable;
 use raftlab_common::{Failure, Verdict, exit, os, text};
 use raftlab_judge::journals;
-use raftlab_monitoring::metrics;
-use raftlab_replica::telemetry::event::Event;
+use raftlab_runner::monitoring::metrics;
 use raftlab_runner::record::disk_log::Logs;
 use raftlab_runner::record::{Entry, Fact};
 use raftlab_runner::report::Replay;

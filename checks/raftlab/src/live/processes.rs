@@ -31,14 +31,14 @@ use std::time::{Duration, Instant};
 
 use fs_err as fs;
 use parking_lot::{Mutex, MutexGuard};
+use raftlab_api::StatusDocument;
+use raftlab_api::event::{Event, EventKind};
+use raftlab_api::role::Role;
 use raftlab_client::client::ServerHandle;
 use raftlab_common::os::{monotonic_micros, this_program};
 use raftlab_common::{Failure, exit};
 use raftlab_core::{ServerId, Voters};
-use raftlab_replica::api::StatusDocument;
-use raftlab_replica::telemetry::event::{Event, EventKind};
 use raftlab_replica::telemetry::journal;
-use raftlab_replica::telemetry::role::Role;
 use raftlab_runner::backend::{
     Backend, FaultInjector, JoinMode, KnownDifferences, Lifecycle, LogRepair, Monitor, Pending,
     Process, Request, StopMode, Workload,

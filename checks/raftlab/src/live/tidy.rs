@@ -8,8 +8,8 @@ use std::io;
 use std::path::Path;
 
 use fs_err::{self as fs, File};
+use raftlab_api::peers::server_name;
 use raftlab_common::Failure;
-use raftlab_replica::network::peers::server_name;
 use raftlab_replica::storage::disk::{LOCK, PROFILE};
 use raftlab_replica::telemetry::journal;
 use raftlab_runner::Record;

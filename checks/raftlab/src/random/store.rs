@@ -8,9 +8,9 @@ mod model;
 
 use std::fmt::Debug;
 
-use raftlab_actors::{catch_panic, located_panic_message};
+use raftlab_api::peers::Peers;
+use raftlab_common::panics::{catch_panic, located_panic_message};
 use raftlab_core::{Entry, Index, LogId, Payload, Term};
-use raftlab_replica::network::peers::Peers;
 use raftlab_replica::store::{Applied, Command, Store};
 
 use self::load::{EntryContents, Load, SERVERS};

@@ -5,13 +5,13 @@ use std::time::Duration;
 
 use raftlab_judge::history::HistoryReport;
 use raftlab_judge::journals::{self, Options, brief};
-use raftlab_runner::one_replica::FailedWalk;
 use raftlab_runner::record::{Samples, ServerFailure};
 use raftlab_runner::report::{Check, CheckResult, Replay, replay};
 use raftlab_runner::{Journals, Record, Report, Run, Setup, Verdict, simulate};
 use raftlab_scenario::plan::{LIVENESS, Plan};
 
 use super::store::{self, Mismatch};
+use crate::random::one_replica::FailedWalk;
 
 /// Maximum number of runs in which smaller plans are tried.
 const TRIES: usize = 300;

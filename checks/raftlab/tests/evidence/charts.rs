@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use raftlab_common::format::float;
-use raftlab_monitoring::{Sample, Span};
 use raftlab_runner::Report;
+use raftlab_runner::monitoring::{Sample, Span};
 use raftlab_runner::record::{Change, Record};
 use raftlab_scenario::{Command, Fault, Target};
 use raftlab_viewer::stream::{Role, ServerState, Status};
@@ -179,7 +179,7 @@ fn states(report: &Report) -> Vec<(f64, String, ServerState)> {
 
     let mut states = Vec::new();
     for (at_us, after) in [(0, stream.initial)].into_iter().chain(changes) {
-        let at = raftlab_monitoring::seconds(at_us);
+        let at = raftlab_runner::monitoring::seconds(at_us);
         states.extend(after.into_iter().map(|(server, state)| (at, server, state)));
     }
     states

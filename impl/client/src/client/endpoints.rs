@@ -3,7 +3,8 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use raftlab_replica::network::peers::HostPort;
+use raftlab_api::peers::HostPort;
+use raftlab_common::Failure;
 
 /// Reason why a list of endpoints is invalid.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -84,4 +85,10 @@ fn choose(all: &[SocketAddr]) -> Option<SocketAddr> {
         .find(|address| address.is_ipv4())
         .or(all.first())
         .copied()
+}
+
+impl From<EndpointError> for Failure {
+    fn from(error: EndpointError) -> Failure {
+        Failure::usage(error.to_string())
+    }
 }

@@ -3,8 +3,9 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use raftlab_replica::api::Code;
-use raftlab_replica::network::peers::HostPort;
+use raftlab_api::Code;
+use raftlab_api::peers::HostPort;
+use raftlab_common::{Failure, exit};
 
 /// Error of a request that may change something. Together with success, these are all possible outcomes.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -77,7 +78,7 @@ impl RequestError {
     }
 
     /// Returns only the reason. For a request that changes nothing, `NotDone` and `Unknown` mean the same.
-    pub(crate) fn into_reason(self) -> Reason {
+    pub fn into_reason(self) -> Reason {
         match self {
             RequestError::NotDone(reason) | RequestError::Unknown(reason) => reason,
         }
@@ -134,6 +135,37 @@ impl Reason {
             reason if reason.may_be_done() => 2,
             Reason::ErrorResponse { .. } => 1,
             _ => 0,
+        }
+    }
+}
+
+impl From<Reason> for Failure {
+    fn from(reason: Reason) -> Failure {
+        let exit = match reason.code() {
+            None | Some(Code::NotLeader) => exit::UNREACHABLE,
+            Some(Code::Expired | Code::Discarded | Code::Refused) => exit::TRY_AGAIN,
+            Some(_) if reason.is_final() => exit::DATA,
+            Some(_) => exit::TRY_AGAIN,
+        };
+        Failure {
+            exit,
+            message: reason.to_string(),
+        }
+    }
+}
+
+impl From<RequestError> for Failure {
+    fn from(failure: RequestError) -> Failure {
+        let message = failure.to_string();
+        match failure {
+            RequestError::NotDone(reason) => Failure {
+                message,
+                ..reason.into()
+            },
+            RequestError::Unknown(_) => Failure {
+                exit: exit::TRY_AGAIN,
+                message,
+            },
         }
     }
 }

@@ -3,11 +3,9 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use raftlab_replica::api::{
-    ChaosDocument, Code, Consistency, KvRequest, Members, StatusDocument, Value,
-};
-use raftlab_replica::faults::chaos::ChaosRequest;
-use raftlab_replica::telemetry::event::Event;
+use raftlab_api::chaos::ChaosRequest;
+use raftlab_api::event::Event;
+use raftlab_api::{ChaosDocument, Code, Consistency, KvRequest, Members, StatusDocument, Value};
 use serde::de::DeserializeOwned;
 use tokio::time::Instant;
 
@@ -63,8 +61,8 @@ impl ServerHandle {
         self.read(&HttpRequest::get("/v1/chaos")).await
     }
 
-    /// Injects a fault, or heals all faults. `token` is the cluster's [token for fault
-    /// injection](raftlab_replica::network::wire::Key::fault_token).
+    /// Injects a fault, or heals all faults. `token` is the cluster's token for fault
+    /// injection.
     ///
     /// # Errors
     ///
@@ -120,7 +118,7 @@ impl ServerHandle {
     /// # Errors
     ///
     /// Returns an error if the server does neither.
-    pub(crate) async fn try_read(&mut self) -> Result<(), Reason> {
+    pub async fn try_read(&mut self) -> Result<(), Reason> {
         let read = KvRequest::Get {
             key: String::new(),
             consistency: Consistency::Linearizable,

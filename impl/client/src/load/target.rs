@@ -1,6 +1,6 @@
 //! Interface to the system under test.
 
-use raftlab_replica::api::{Code, Consistency};
+use raftlab_api::{Code, Consistency};
 use raftlab_workload::operation::{Action, Operation, Outcome};
 
 use crate::client::{Client, Reason, RequestError};

@@ -22,12 +22,12 @@ use std::net::SocketAddr;
 use std::ops::Range;
 use std::sync::Arc;
 
+use raftlab_api::peers::{Address, AddressBook, HostPort, Peers};
 use raftlab_core::{Body, Message, ServerId, Span, Time};
 
 use self::congestion::{Meter, Pacer, Waiting};
 use self::routes::Routes;
 use self::stream::{Pace, Progress};
-use crate::network::peers::{Address, AddressBook, HostPort, Peers};
 use crate::network::wire::{self, Announcement, Content, Dropped, Header, Part, Received};
 use crate::replica::{PeerReports, Replica};
 use crate::storage::amnesia::{Amnesia, AmnesiaGuard};

@@ -41,6 +41,7 @@ use std::net::SocketAddr;
 use std::ops::Range;
 
 use bytes::Bytes;
+use raftlab_api::peers::Address;
 use raftlab_core::{Limits, Message, ServerId, Span};
 use serde::{Deserialize, Serialize};
 
@@ -50,7 +51,6 @@ pub use self::key::Key;
 pub use self::key::file::KeyError;
 pub(crate) use self::round_trip::low_bits;
 pub use self::round_trip::{RoundTrip, Stamps};
-use crate::network::peers::Address;
 use crate::storage::amnesia::Claims;
 
 /// Version of the wire format.

@@ -83,7 +83,7 @@ use std::io::ErrorKind;
 
 use raftlab_core::{Durable, Entry, LogId, Write};
 
-pub use self::damage::Damage;
+pub use self::damage::inject;
 pub use self::error::{Identity, OpenError, Recovery, Torn, WriteError};
 pub use self::inspect::{Inspected, inspect};
 pub use self::recover::Record;

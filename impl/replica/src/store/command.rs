@@ -4,12 +4,12 @@ use std::borrow::Borrow;
 use std::fmt;
 use std::sync::Arc;
 
+use raftlab_api::peers::{Address, HostPort};
 use raftlab_core::{Index, Request, ServerId};
 use serde::{Deserialize, Serialize};
 
 use super::shard::pair_bytes;
 use super::{Shard, Stored};
-use crate::network::peers::{Address, HostPort};
 
 /// Version of the command format.
 const FORMAT: u8 = 1;

@@ -16,11 +16,11 @@ use std::iter::once;
 use std::sync::Arc;
 
 use crc32c::Crc32cReader;
+use raftlab_api::peers::Peers;
 use raftlab_core::{Index, LogId, ServerId, Sessions};
 use serde::{Deserialize, Serialize};
 
 use super::{Bytes, FoundingId, MemberChange, Response, SHARDS, Shard, Store, Stored, shard_of};
-use crate::network::peers::Peers;
 
 /// Version of the format.
 const FORMAT: u8 = 4;

@@ -5,12 +5,12 @@ mod page;
 
 use std::sync::Arc;
 
+use raftlab_api::peers::Peers;
+use raftlab_api::{Member, Members, PeerStatus, Standing, StatusDocument};
 use raftlab_core::{Progress, ReadMode, ServerId, Time};
 
 pub use self::page::page;
-use crate::api::{Member, Members, PeerStatus, Standing, StatusDocument};
 use crate::faults::chaos::FaultCounters;
-use crate::network::peers::Peers;
 use crate::telemetry::status::Status;
 use crate::telemetry::syncs::SyncDurations;
 use crate::telemetry::traffic::Traffic;

@@ -1,15 +1,15 @@
 //! Status of a server at one moment: its term, role, log and configuration. Two statuses can be compared to list what
 //! changed.
 
+use raftlab_api::event::EventKind;
+use raftlab_api::peers::Peers;
+use raftlab_api::role::{Role, RoleReason};
 use raftlab_core::{Features, Index, Membership, Progress, ServerId, Term, Timing};
 
-use crate::network::peers::Peers;
 use crate::replica::readiness::Evidence;
 use crate::replica::{Counters, Replica};
 use crate::store::FoundingId;
 use crate::store::quota::Quota;
-use crate::telemetry::event::EventKind;
-use crate::telemetry::role::{Role, RoleReason};
 
 /// Status of a server, taken when its core's thread was last idle.
 #[derive(Clone, Debug, PartialEq, Eq)]

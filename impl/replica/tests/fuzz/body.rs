@@ -3,11 +3,11 @@
 
 use std::fmt::Debug;
 
-use raftlab_replica::api::{
+use raftlab_api::chaos::ChaosRequest;
+use raftlab_api::peers::Peers;
+use raftlab_api::{
     ErrorDocument, KvRequest, MemberRequest, Members, StatusDocument, Swapped, Value, Written,
 };
-use raftlab_replica::faults::chaos::ChaosRequest;
-use raftlab_replica::network::peers::Peers;
 use raftlab_testing::fuzz::{Reached, Source};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -58,7 +58,7 @@ pub fn run(input: &[u8], reached: &mut Reached) {
         is_valid::<ErrorDocument>(&text).then_some("errors"),
         is_valid::<Members>(&text).then_some("members"),
         is_valid::<StatusDocument>(&text).then_some("status documents"),
-        is_valid::<raftlab_replica::telemetry::event::Event>(&text).then_some("events"),
+        is_valid::<raftlab_api::event::Event>(&text).then_some("events"),
     ];
     for what in read.into_iter().flatten() {
         reached.note("bodies");

@@ -91,7 +91,7 @@ fn request(sequence: u64) -> Request {
 fn valid_commands() -> Vec<Command> {
     let [peer, http] =
         ["127.0.0.1:7004", "raft-4:9004"].map(|text| text.parse().expect("it is an address"));
-    let address = raftlab_replica::network::peers::Address {
+    let address = raftlab_api::peers::Address {
         peer,
         http: Some(http),
     };

@@ -1,7 +1,7 @@
 //! The quota, against every kind of request that takes space.
 
+use raftlab_api::peers::Address;
 use raftlab_core::{Change, Entry, Request, Sequence, ServerId, SessionId, Span};
-use raftlab_replica::network::peers::Address;
 use raftlab_replica::replica::{self, Blockage, Reply};
 use raftlab_replica::store::quota::{Exceeded, Quota};
 use raftlab_replica::store::{Applied, Command, Operation, Store};

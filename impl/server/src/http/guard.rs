@@ -11,8 +11,8 @@ use axum::extract::{Request, State};
 use axum::http::HeaderMap;
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
+use raftlab_api::Code;
 use raftlab_common::untrusted::{Foreign, foreign};
-use raftlab_replica::api::Code;
 
 use super::error_response;
 

@@ -3,10 +3,8 @@
 use axum::body::Bytes;
 use axum::extract::State;
 use axum::response::Response as HttpResponse;
+use raftlab_api::{Code, Consistency, KvRequest, Opened, SessionRequest, Swapped, Value, Written};
 use raftlab_core::{Index, Request, Sequence, SessionId};
-use raftlab_replica::api::{
-    Code, Consistency, KvRequest, Opened, SessionRequest, Swapped, Value, Written,
-};
 use raftlab_replica::replica::{self, Reply};
 use raftlab_replica::store::{Applied, Command, Operation, Response, UNANSWERED_MAX};
 use tracing::{Instrument, debug_span};

@@ -6,9 +6,9 @@ use axum::body::Bytes;
 use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Response};
+use raftlab_api::chaos::ChaosRequest;
+use raftlab_api::{ChaosDocument, Code};
 use raftlab_core::Time;
-use raftlab_replica::api::{ChaosDocument, Code};
-use raftlab_replica::faults::chaos::ChaosRequest;
 use raftlab_replica::telemetry::metrics;
 
 use super::{App, ErrorResponse, error_response, ok, read};

@@ -4,10 +4,10 @@ use std::io;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
+use raftlab_api::peers::PeersError;
 use raftlab_common::{DURATION_MAX, Failure};
 use raftlab_core::ServerId;
 use raftlab_replica::network::endpoint::OtherCluster;
-use raftlab_replica::network::peers::PeersError;
 use raftlab_replica::network::wire::KeyError;
 use raftlab_replica::storage::amnesia::{Amnesia, GuardError};
 use raftlab_replica::storage::snapshots::JobError;

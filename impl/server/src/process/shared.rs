@@ -7,12 +7,12 @@ use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, AtomicUsize, Ordering}
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use parking_lot::{Mutex, MutexGuard};
+use raftlab_api::event::{Event, EventKind};
 use raftlab_common::micros;
 use raftlab_core::{ServerId, Term, Time};
 use raftlab_replica::faults::chaos::{FaultCounters, Links};
 use raftlab_replica::network::endpoint::Endpoint;
 use raftlab_replica::storage::disk::SharedDiskFault;
-use raftlab_replica::telemetry::event::{Event, EventKind};
 use raftlab_replica::telemetry::status::Status;
 use raftlab_replica::telemetry::syncs::SyncDurations;
 use raftlab_replica::telemetry::traffic::Traffic;

@@ -7,11 +7,11 @@ use std::thread;
 
 use clap::error::ErrorKind;
 use clap::{Arg, ArgMatches, Args, Command, CommandFactory, FromArgMatches, Parser, ValueEnum};
+use raftlab_api::peers::{Address, HostPort, Peers, server_name};
+use raftlab_api::protocol::{FLAGS, Protocol};
 use raftlab_common::Failure;
 use raftlab_core::{Config, Limits, ServerId, Voters};
-use raftlab_replica::network::peers::{Address, HostPort, Peers, server_name};
 use raftlab_replica::network::wire::{Key, cluster_id};
-use raftlab_replica::replica::protocol::{FLAGS, Protocol};
 use raftlab_replica::store::quota::Quota;
 use tracing_subscriber::filter::Targets;
 

@@ -4,9 +4,9 @@ use std::path::PathBuf;
 use std::thread;
 use std::time::Duration;
 
+use raftlab_api::peers::{Address, AddressBook, Peers};
 use raftlab_common::text;
 use raftlab_core::ServerId;
-use raftlab_replica::network::peers::{Address, AddressBook, Peers};
 use raftlab_replica::storage::disk::replace_file;
 use serde::{Deserialize, Serialize};
 use tracing::warn;

@@ -3,6 +3,7 @@
 
 use std::convert::Infallible;
 
+use raftlab_common::sort::sort_short_by_key;
 use raftlab_core::{
     Apply, Batch, Body, Effects, Index, Input, Message, Output, Payload, Raft, ServerId, Time,
     Timer, Write,
@@ -387,7 +388,7 @@ impl Reaction<'_> {
         let bug = self.actor.bug();
         if bug == Some(HostBug::AnswersBeforeApply) {
             // Move the reads to the front.
-            work.sort_by_key(|apply| !matches!(apply, Apply::Read(_)));
+            sort_short_by_key(&mut work, |apply| !matches!(apply, Apply::Read(_)));
         }
 
         let skips = bug == Some(HostBug::CommittedTakenForApplied);

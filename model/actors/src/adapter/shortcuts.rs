@@ -3,8 +3,8 @@
 //! A correct core ignores many inputs, and the model is much smaller without them. But the core may be wrong. So the
 //! model tries each such input on a copy of the server, and leaves it out only if nothing comes of it.
 
+use raftlab_common::panics::catch_panic;
 use raftlab_core::{Body, Driver, Effects, Input, Message, Output, ServerId, Time};
-use raftlab_engine::catch_panic;
 
 use super::host::Reaction;
 use super::{ServerActor, StepOutput};
@@ -15,7 +15,7 @@ use crate::server::{Group, Server};
 impl ServerActor {
     /// Returns true if none of the messages changes `server`, and it sends nothing but `NewerTerm` in reply to requests.
     /// False means that the caller must try each with [`react`](ServerActor::react), which takes much longer.
-    pub(crate) fn ignores_all<'m>(
+    pub fn ignores_all<'m>(
         &self,
         server: &Server,
         messages: impl Iterator<Item = (ServerId, &'m Message)>,

@@ -4,11 +4,11 @@
 
 use std::sync::Arc;
 
+use raftlab_common::panics::{catch_panic, panic_message};
 use raftlab_core::{
     Body, Chunk, Entry, Index, Input, LogId, Membership, Message, Payload, Raft, ServerId, Stored,
     Term, Time, Voters,
 };
-use raftlab_engine::{catch_panic, panic_message};
 
 use super::CheckResult;
 use crate::passed::{Case, settings};

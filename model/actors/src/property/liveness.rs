@@ -38,8 +38,8 @@ mod table;
 mod timeline;
 
 use raftlab_common::faults::{Faults, Links};
+use raftlab_common::panics::{catch_panic, located_panic_message};
 use raftlab_core::{Command, Input, Raft, ReadId, ServerId, Timer};
-use raftlab_engine::{catch_panic, located_panic_message};
 
 pub use self::claims::{CLAIMS, LEADER_STAYS, SERVES, SERVES_DESPITE_FAULTS, draw_faults, stuck};
 pub use self::long_logs::LongLogs;

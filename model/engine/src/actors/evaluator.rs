@@ -1,9 +1,9 @@
 //! Evaluates properties on new states, and caches the results by what a property reads.
 
+use raftlab_common::panics;
 use smallvec::SmallVec;
 
 use crate::compile::machine::Machine;
-use crate::panics;
 use crate::search::candidate::StepId;
 use crate::search::facts::PropertySet;
 
@@ -83,11 +83,16 @@ impl<'m> Evaluator<'m> {
         findings
     }
 
-    /// Reads the cached result for all actors in these cells, to bring it into the processor's cache.
+    /// Reads the cached results that [`of_actors`](Evaluator::of_actors) needs, to bring them into the processor's cache.
     #[inline]
-    pub fn touch(&mut self, cells: &[u32]) -> u32 {
+    pub fn touch(&mut self, cells: &[u32], changed: usize) -> u32 {
         let locals = self.locals(cells);
-        self.tuples.slot(&locals)[0]
+        let mut touched = self.tuples.slot(&locals)[0];
+        for other in (0..locals.len()).filter(|other| *other != changed && changed < locals.len()) {
+            let pair = [other.min(changed), other.max(changed)].map(|actor| locals[actor]);
+            touched ^= self.pairs.slot(&pair)[0];
+        }
+        touched
     }
 
     /// Evaluates the properties that read transitions, on the step `via` between two states. Returns the violated or
@@ -152,9 +157,9 @@ impl<'m> Evaluator<'m> {
     /// Returns the ids of the actor states in these cells.
     #[inline]
     fn locals(&self, cells: &[u32]) -> SmallVec<u32, 8> {
-        let mut locals = SmallVec::new();
-        for &cell in cells {
-            locals.push(self.machine.cells.get(cell).local);
+        let mut locals = SmallVec::from(cells);
+        for place in &mut locals[..] {
+            *place = self.machine.local_of(*place);
         }
         locals
     }

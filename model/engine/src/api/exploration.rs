@@ -8,13 +8,13 @@ use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
 use raftlab_common::os::memory;
+use raftlab_common::panics::catch;
 
 use crate::api::audit::AuditSample;
 use crate::api::error::Error;
 use crate::api::report::{Progress, Report};
 use crate::api::settings::{Mode, Settings, Spill};
 use crate::api::system::System;
-use crate::panics::catch;
 use crate::store::hash::{Domain, content_hash};
 
 /// Memory limit where the free memory is unknown, in bytes.

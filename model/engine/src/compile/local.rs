@@ -23,7 +23,8 @@ pub(crate) struct Local<S: System + ?Sized> {
     pub state: Arc<State<S>>,
     /// Timers that are set, sorted and without duplicates.
     pub timers: Vec<Timer<S>>,
-    pub choices: BTreeMap<String, Vec<Random<S>>>,
+    /// Random choices by their keys. Few steps change them.
+    pub choices: Arc<BTreeMap<String, Vec<Random<S>>>>,
     pub storage: Option<Storage<S>>,
     pub crashed: bool,
     /// Term whose steps the search is taking. `None` unless it is in term order.
@@ -131,7 +132,7 @@ impl<S: System + ?Sized> Clone for Local<S> {
         Local {
             state: Arc::clone(&self.state),
             timers: self.timers.clone(),
-            choices: self.choices.clone(),
+            choices: Arc::clone(&self.choices),
             storage: self.storage.clone(),
             ..*self
         }
@@ -162,7 +163,7 @@ impl<S: System + ?Sized> Local<S> {
             actor,
             state: Arc::new(state),
             timers: Vec::new(),
-            choices: BTreeMap::new(),
+            choices: Arc::default(),
             storage: None,
             crashed: false,
             current_term: None,
@@ -266,11 +267,13 @@ impl<S: System + ?Sized> Local<S> {
             Event::Timeout(index) => drop(after.timers.remove(index as usize)),
             Event::Crash => {
                 after.timers.clear();
-                after.choices.clear();
+                after.choices = Arc::default();
                 after.crashed = true;
             }
             Event::Recover => after.crashed = false,
-            Event::Choose(key, index) => drop(after.choices.remove(self.choice(key, index).0)),
+            Event::Choose(key, index) => {
+                drop(Arc::make_mut(&mut after.choices).remove(self.choice(key, index).0))
+            }
             Event::Enter(term) => after.current_term = Some(term),
         }
         after
@@ -303,10 +306,10 @@ impl<S: System + ?Sized> Local<S> {
                 }
                 Command::CancelTimer(timer) => self.timers.retain(|set| *set != timer),
                 Command::ChooseRandom(key, choices) if choices.is_empty() => {
-                    self.choices.remove(&key);
+                    Arc::make_mut(&mut self.choices).remove(&key);
                 }
                 Command::ChooseRandom(key, choices) => {
-                    self.choices.insert(key, choices);
+                    Arc::make_mut(&mut self.choices).insert(key, choices);
                 }
                 Command::Save(storage) => self.storage = Some(storage),
             }
@@ -326,7 +329,7 @@ impl<S: System + ?Sized> Local<S> {
     /// Returns the pending random choices in stateright's representation.
     pub fn random_choices(&self) -> RandomChoices<Random<S>> {
         let mut choices = RandomChoices::default();
-        for (key, alternatives) in &self.choices {
+        for (key, alternatives) in self.choices.iter() {
             choices.insert(key.clone(), alternatives.clone());
         }
         choices

@@ -146,6 +146,8 @@ pub(crate) struct Tables {
     pub envelopes: Interner<KnownEnvelope>,
     pub bundles: Interner<Box<[u32]>>,
     pub cells: Interner<Cell>,
+    /// [`Cell::local`] of each cell. Properties need nothing else, and this fits into the processor's cache.
+    cell_locals: Chunks<AtomicU32>,
     reactions: Interner<Reaction>,
     /// Outcomes of the deliveries to all actor states, and their number.
     outcomes: Chunks<OnceLock<Outcome>>,
@@ -214,6 +216,7 @@ impl Tables {
             envelopes: Interner::new(),
             bundles: Interner::new(),
             cells: Interner::new(),
+            cell_locals: Chunks::new(),
             reactions: Interner::new(),
             outcomes: Chunks::new(),
             outcome_count: AtomicU32::new(0),
@@ -267,6 +270,12 @@ impl Tables {
         self.envelopes.get(envelope).flow
     }
 
+    /// Returns the number of the actor state in a cell.
+    #[inline]
+    pub fn local_of(&self, cell: u32) -> u32 {
+        self.cell_locals.get(cell).load(Ordering::Relaxed)
+    }
+
     /// Returns what `global` adds to the fingerprint of a state.
     #[inline]
     pub(crate) fn global_fingerprint(&self, global: u32) -> u64 {
@@ -315,7 +324,8 @@ impl Tables {
 impl Machine<'_> {
     /// Returns the memory used by all tables, in bytes, without what actor states own on the heap.
     pub fn bytes(self) -> usize {
-        let cells = self.cells.bytes() + self.cell_bytes.load(Ordering::Relaxed);
+        let cells =
+            self.cells.bytes() + self.cell_locals.bytes() + self.cell_bytes.load(Ordering::Relaxed);
         let parts = self.locals.bytes()
             + self.envelopes.bytes()
             + self.bundles.bytes()

@@ -1,5 +1,7 @@
 //! Builds the report at the end of a search.
 
+use raftlab_common::sort::sort_short;
+
 use super::Search;
 use crate::api::error::Error;
 use crate::api::exploration::Explorable;
@@ -11,7 +13,6 @@ use crate::api::report::{
 use crate::search::facts::{PropertyList, PropertySet};
 use crate::search::path::Hop;
 use crate::search::tally::Tally;
-use crate::sort::sort_short;
 
 /// Depth from which a search that ends at its depth limit is examined for fields that grow.
 const SUSPICIOUS_DEPTH: u32 = 100;

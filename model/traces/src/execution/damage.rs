@@ -6,7 +6,7 @@ use raftlab_actors::main_properties::ELECTION_SAFETY;
 use raftlab_actors::{Event, Server, State, Tick};
 use raftlab_core::{Entry, LeaseState, Payload, ServerId};
 
-use super::{Execution, server};
+use super::Execution;
 
 /// A failure that can be seen from outside the cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -45,8 +45,8 @@ impl Execution {
             .filter_map(|(index, step)| {
                 let (id, _) = step.at.as_ref()?;
                 Some(confirmed(
-                    server(self.before(index), *id),
-                    server(&step.after, *id),
+                    self.before(index).server(*id),
+                    step.after.server(*id),
                 ))
             })
             .flatten()
@@ -93,7 +93,7 @@ fn confirmed<'a>(was: &Server, is: &'a Server) -> impl Iterator<Item = &'a Entry
 /// Describes what clients are told in a step, and what it means for clocks and leases.
 pub(super) fn remarks(was: &Server, event: &Event, after: &State) -> Vec<String> {
     let id = was.raft().id();
-    let is = server(after, id);
+    let is = after.server(id);
     let mut remarks = Vec::new();
 
     // Report the writes that a leader confirms. In a world where clients retry, the server has a state machine, and the

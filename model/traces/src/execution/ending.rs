@@ -3,9 +3,9 @@
 //! A search or a trace is about one property. But a broken guarantee matters more than a broken invariant or a stuck
 //! cluster, so all guarantees are checked in every step, and in the fair schedule that follows the last one.
 
-use raftlab_actors::{BrokenGuarantee, Check, Class, Event, Property, Sequel};
+use raftlab_actors::{BrokenGuarantee, Check, Class, Event, Property, Sequel, Violation};
 
-use super::{Damage, Execution, Violation, server};
+use super::{Damage, Execution};
 
 /// The violation with which an execution is shown.
 #[derive(Clone, Debug)]
@@ -81,9 +81,9 @@ impl Execution {
         let in_step = |index: usize| {
             let step = &self.steps[index];
             let (id, event) = step.at.as_ref()?;
-            let before = server(self.before(index), *id);
+            let before = self.before(index).server(*id);
             let restarted = matches!(event, Event::Fault(fault) if fault.is_restart());
-            let broken = BrokenGuarantee::in_step(before, server(&step.after, *id), restarted)
+            let broken = BrokenGuarantee::in_step(before, step.after.server(*id), restarted)
                 .or_else(|| BrokenGuarantee::in_state(&step.after.servers()))?;
             Some((self.forgotten.count() + index + 1, broken))
         };
@@ -93,16 +93,15 @@ impl Execution {
 }
 
 impl Ending<'_> {
+    /// Returns the violation of a guarantee that the execution of a `violation` shows, whichever property it was found
+    /// for.
+    pub fn of_guarantee(violation: &Violation) -> Option<Ending<'static>> {
+        let ending = Execution::of_violation(violation).ending(Some(violation.property));
+        ending.filter(Ending::is_of_guarantee)
+    }
+
     /// Returns whether the violated property is a guarantee.
     pub fn is_of_guarantee(&self) -> bool {
         self.property.class == Class::Guarantee
-    }
-}
-
-impl Violation {
-    /// Returns the violation of a guarantee that this execution shows, whichever property it was found for.
-    pub fn broken_guarantee(&self) -> Option<Ending<'static>> {
-        let ending = self.execution.ending(Some(self.property));
-        ending.filter(Ending::is_of_guarantee)
     }
 }

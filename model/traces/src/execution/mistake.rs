@@ -11,14 +11,14 @@ use raftlab_actors::{
 };
 use raftlab_core::{Body, Index, Message, Role};
 
-use super::{Execution, Transition, server};
+use super::{Execution, Transition};
 use crate::explain::Weight;
 use crate::gallery;
 
 impl Execution {
     /// Marks each step that breaks an internal invariant of the world `setup`, in which this execution takes place, and
     /// violates a `property`. With a disabled rule, the steps have better marks already, and a question has no wrong step.
-    pub fn mark_broken_invariants(&mut self, setup: &Setup, property: &Property) {
+    pub(crate) fn mark_broken_invariants(&mut self, setup: &Setup, property: &Property) {
         if setup.weakening.is_some() || matches!(property.check, Check::Never(_)) {
             return;
         }
@@ -70,9 +70,9 @@ pub(super) fn mark(
     let after = intact.next(&before, step.action.clone());
     let after = after.unwrap_or_else(|| before.clone());
     let correct = Transition::new(intact, &before, step.action.clone(), after);
-    let was = server(&before, *id);
-    let is = server(&step.after, *id);
-    let would_be = server(&correct.after, *id);
+    let was = before.server(*id);
+    let is = step.after.server(*id);
+    let would_be = correct.after.server(*id);
 
     // In general, a step is faulty if it deviates from the correct one, which the last arm tests. The other arms are
     // the cases in which that comparison would blame the wrong step.

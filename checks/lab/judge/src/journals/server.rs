@@ -7,9 +7,8 @@ use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::sync::Arc;
 
-use raftlab_actors::{
-    self as model, AppliedHistory, ConfigScan, CoreStep, Ghosts, Observed, panic_message,
-};
+use raftlab_actors::{self as model, AppliedHistory, ConfigScan, CoreStep, Ghosts, Observed};
+use raftlab_common::panics::panic_message;
 use raftlab_core::{
     Answer, Apply, Batch, Body, Config, Driver, Durable, Effects, Index, Input, Message, Options,
     Part, Raft, ServerId, Snapshot, Time, Timer, Voters, Write,
@@ -294,7 +293,7 @@ impl ReplayedServer {
             self.driver
                 .step_observed(step.now, step.input.clone(), observer)
         };
-        raftlab_actors::catch_panic(take_step).map_err(|panic| Divergence {
+        raftlab_common::panics::catch_panic(take_step).map_err(|panic| Divergence {
             why: format!("the core panics: {}", panic_message(&*panic)),
             core_panicked: true,
         })?;

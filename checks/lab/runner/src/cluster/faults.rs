@@ -5,9 +5,10 @@
 
 use std::time::Duration;
 
+use raftlab_api::chaos::LinkFault;
 use raftlab_common::Failure;
 use raftlab_core::ServerId;
-use raftlab_replica::faults::chaos::{Fault as Counter, LinkFault};
+use raftlab_replica::faults::chaos::Fault as Counter;
 use raftlab_scenario::{DataFault, Fault, Proposal, Target};
 
 use super::Cluster;

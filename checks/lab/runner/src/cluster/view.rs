@@ -3,12 +3,13 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use raftlab_api::Standing;
+use raftlab_api::StatusDocument;
+use raftlab_api::peers::server_name;
+use raftlab_api::role::Role;
 use raftlab_core::ServerId;
-use raftlab_monitoring::majority_heard_ms_ago;
-use raftlab_replica::api::Standing;
-use raftlab_replica::api::StatusDocument;
-use raftlab_replica::network::peers::server_name;
-use raftlab_replica::telemetry::role::Role;
+
+use crate::monitoring::majority_heard_ms_ago;
 
 /// Status of each running server; `None` if it does not answer.
 #[derive(Clone, Debug, Default)]

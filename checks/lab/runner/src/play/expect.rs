@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use raftlab_api::role::Role;
+use raftlab_api::{Standing, StatusDocument};
 use raftlab_common::micros;
 use raftlab_core::ServerId;
-use raftlab_replica::api::{Standing, StatusDocument};
-use raftlab_replica::telemetry::role::Role;
 use raftlab_scenario::{Expect, Expected, ExpectedOutcome};
 use raftlab_workload::operation::Outcome;
 

@@ -4,9 +4,9 @@
 
 use std::time::Duration;
 
+use raftlab_api::{Standing, StatusDocument};
 use raftlab_common::{Failure, exit};
 use raftlab_core::ServerId;
-use raftlab_replica::api::{Standing, StatusDocument};
 use raftlab_scenario::{Member, Proposal, Target};
 
 use crate::backend::{Request, StopMode};

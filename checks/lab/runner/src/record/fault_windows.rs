@@ -1,12 +1,12 @@
 //! Fault windows: when each fault was in force.
 
+use raftlab_api::chaos::{DiskFault, LinkFault};
 use raftlab_common::micros;
 use raftlab_core::ServerId;
-use raftlab_monitoring::Span;
-use raftlab_replica::faults::chaos::{DiskFault, LinkFault};
 use raftlab_scenario::{Fault, Injection};
 
 use super::{Change, ChangeKind, Record, ServerFailure};
+use crate::monitoring::Span;
 
 /// The part of a server that a fault affects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, strum::Display)]

@@ -5,10 +5,9 @@
 
 use std::collections::BTreeMap;
 
+use raftlab_api::Consistency;
 use raftlab_common::Failure;
 use raftlab_core::ServerId;
-use raftlab_monitoring::Second;
-use raftlab_replica::api::Consistency;
 use raftlab_replica::telemetry::syncs::percentile;
 use raftlab_scenario::{Load, Proposal};
 use raftlab_workload::load::{Mix, Plan, Report};
@@ -17,6 +16,7 @@ use raftlab_workload::operation::{Action, Operation, Outcome};
 use super::Recording;
 use crate::backend::{Answer, Request};
 use crate::cluster::measure;
+use crate::monitoring::Second;
 use crate::record::Fact;
 
 /// A function that sees the counts of every second of a load. It is dropped when the load ends.

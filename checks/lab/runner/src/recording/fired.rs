@@ -6,8 +6,8 @@
 
 use std::collections::BTreeMap;
 
+use raftlab_api::chaos::FaultCount;
 use raftlab_core::ServerId;
-use raftlab_replica::faults::chaos::FaultCount;
 use raftlab_scenario::{Command, Fault};
 
 use crate::record::Record;

@@ -9,9 +9,9 @@ use std::time::Duration;
 
 use raftlab_common::Failure;
 use raftlab_common::format::duration;
-use raftlab_monitoring::Span;
 
 use super::Recording;
+use crate::monitoring::Span;
 use crate::record::Fact;
 
 /// Interval between two pulses.

@@ -1,8 +1,6 @@
 //! Figures that follow from the record of a run: leadership, failovers, resources of each server, clients.
 
 use raftlab_common::format::float;
-use raftlab_monitoring::roles::{Leadership, Observation, Timeline, leaderships};
-use raftlab_monitoring::{Sample, Second, Span};
 use raftlab_workload::operation::Operation;
 use serde::Serialize;
 
@@ -11,6 +9,8 @@ use super::configurations::{Configuration, configurations};
 use super::failovers::{Failover, failovers};
 use super::outages::{Outage, outages};
 use super::phases::{Phase, Requests, phases};
+use crate::monitoring::roles::{Leadership, Observation, Timeline, leaderships};
+use crate::monitoring::{Sample, Second, Span};
 use crate::record::Record;
 use crate::record::fault_windows::{FaultWindow, fault_windows};
 

@@ -4,10 +4,10 @@
 
 use raftlab_common::Verdict;
 use raftlab_common::format::grouped;
-use raftlab_monitoring::seconds;
 
 use super::checks::confirmed_write;
 use super::{Analysis, Check, CheckResult, Report, outages};
+use crate::monitoring::seconds;
 use crate::record::{Record, Story};
 
 /// Drops the checks for which the person gave no occasion, and adds that of the story.

@@ -6,15 +6,15 @@
 
 use std::collections::BTreeSet;
 
+use raftlab_api::role::Role;
 use raftlab_common::format::{duration, enumerated};
-use raftlab_monitoring::Span;
-use raftlab_replica::telemetry::role::Role;
 use raftlab_scenario::{Command, DataFault, Fault};
 use serde::Serialize;
 
 use super::conditions::{Condition, Conditions, Damage, Loss};
 use super::failovers::Failover;
 use super::outages::union_within;
+use crate::monitoring::Span;
 use crate::record::fault_windows::{FaultKind, FaultWindow};
 use crate::record::{Change, Record};
 

@@ -1,9 +1,9 @@
 //! The charts of a run with a load: what its clients saw, and the metrics of its servers.
 
 use raftlab_common::format::float;
-use raftlab_monitoring::{Sample, Second};
 use raftlab_viewer::stream::Curve;
 
+use crate::monitoring::{Sample, Second};
 use crate::record::Record;
 
 /// Maximum number of points in a curve. In a longer curve, each point shows the highest of several values.

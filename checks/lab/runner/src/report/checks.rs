@@ -2,16 +2,16 @@
 
 use std::collections::BTreeMap;
 
+use raftlab_api::role::Role;
 use raftlab_common::format::{counted, grouped, seconds};
 use raftlab_common::{Verdict, micros};
 use raftlab_judge::history::HistoryReport;
 use raftlab_judge::journals::{brief, write_fingerprint};
-use raftlab_monitoring::Span;
-use raftlab_replica::telemetry::role::Role;
 use raftlab_scenario::REQUEST_TIMEOUT;
 use raftlab_workload::operation::{Action, Operation, Outcome};
 
 use super::{Analysis, Check, CheckResult, Replay, counters, expected_failures};
+use crate::monitoring::Span;
 use crate::record::{Change, Fact, Record, Samples, ServerFailure};
 use crate::recording::describe_gap;
 

@@ -9,17 +9,17 @@
 
 use std::collections::BTreeMap;
 
+use raftlab_api::chaos::LinkFault;
 use raftlab_common::format::float;
 use raftlab_common::micros;
 use raftlab_core::ServerId;
-use raftlab_monitoring::Span;
-use raftlab_monitoring::roles::Leadership;
-use raftlab_replica::faults::chaos::LinkFault;
 use raftlab_replica::network::wire::PACKET_BYTES;
 use raftlab_scenario::{Fault, Injection};
 use raftlab_viewer::quorum::{Inability, Obstacles, Quorum};
 
 use super::configurations::Members;
+use crate::monitoring::Span;
+use crate::monitoring::roles::Leadership;
 use crate::record::Record;
 use crate::record::fault_windows::{FaultKind, FaultWindow};
 

@@ -5,7 +5,7 @@
 
 use std::fmt;
 
-use raftlab_replica::telemetry::event::{Event, EventKind};
+use raftlab_api::event::{Event, EventKind};
 use serde::Serialize;
 
 use crate::record::Record;

@@ -5,13 +5,13 @@
 
 use std::collections::BTreeMap;
 
+use raftlab_api::event::EventKind;
 use raftlab_common::Verdict;
 use raftlab_common::format::grouped;
-use raftlab_monitoring::{Monitoring, Sample};
-use raftlab_replica::telemetry::event::EventKind;
 
 use super::checks::{time, unseen};
 use super::{Check, CheckResult};
+use crate::monitoring::{Monitoring, Sample};
 use crate::record::{Change, Record};
 
 /// A value that a server has shown.

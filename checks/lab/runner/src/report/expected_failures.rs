@@ -1,11 +1,11 @@
 //! Expected failures under injected faults. Any other failure of a server is an error.
 
-use raftlab_monitoring::{EventLine, Sample};
-use raftlab_replica::storage::wal::Damage;
-use raftlab_replica::telemetry::event::EventKind;
+use raftlab_api::chaos::Damage;
+use raftlab_api::event::EventKind;
 use raftlab_scenario::{DataFault, Fault};
 
 use super::Analysis;
+use crate::monitoring::{EventLine, Sample};
 use crate::record::fault_windows::{FaultKind, FaultWindow};
 use crate::record::{Change, Record, ServerFailure};
 use crate::simulated::spec;

@@ -4,14 +4,14 @@
 //! condition of the cluster (`conditions.rs`), when the candidate stopped hearing from the leader, explains that
 //! silence. A slow disk must also show in the samples. Without such faults, the servers' own reason is the cause.
 
-use raftlab_monitoring::roles::Leadership;
-use raftlab_monitoring::{EventLine, Span};
-use raftlab_replica::telemetry::role::{Role, RoleReason};
+use raftlab_api::role::{Role, RoleReason};
 use raftlab_scenario::Fault;
 use serde::Serialize;
 
 use super::causes::names;
 use super::conditions::{Condition, Conditions, Damage, Loss, Part};
+use crate::monitoring::roles::Leadership;
+use crate::monitoring::{EventLine, Span};
 use crate::record::fault_windows::{FaultKind, FaultWindow};
 use crate::record::{Change, Record};
 

@@ -1,10 +1,8 @@
 //! Consequences of each fault: the next leader, the time until a restarted server answers, a new configuration. And the
 //! results of the whole run.
 
+use raftlab_api::event::EventKind;
 use raftlab_common::format::{duration, enumerated, float, grouped, latency, seconds};
-use raftlab_monitoring::roles::{Leadership, leader_at};
-use raftlab_monitoring::{EventLine, Span};
-use raftlab_replica::telemetry::event::EventKind;
 use raftlab_scenario::{Command, Expect, Expected, ExpectedOutcome, Fault, Proposal};
 use raftlab_viewer::stream::Kind;
 use raftlab_workload::operation::Action;
@@ -13,6 +11,8 @@ use super::causes::{Cause, Effect, names};
 use super::failovers::Failover;
 use super::phases::Requests;
 use super::{Analysis, Replay};
+use crate::monitoring::roles::{Leadership, leader_at};
+use crate::monitoring::{EventLine, Span};
 use crate::record::fault_windows::FaultWindow;
 use crate::record::measured::{Measurement, whole};
 use crate::record::{Change, ChangeKind, Record, ServerFailure};

@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, VecDeque};
 use std::path::PathBuf;
 
 use raftlab_judge::journals::{Follower, Options, ReplayFinding};
-use raftlab_monitoring::roles::leaderships;
 use raftlab_viewer::quorum::Quorum;
 use raftlab_viewer::stream::{self, Event, Fault, ServerState, Stream, Unit};
 
@@ -13,6 +12,7 @@ use super::conditions::Conditions;
 use super::events::{self, Timeline};
 use super::news;
 use super::replay::options_without_keys;
+use crate::monitoring::roles::leaderships;
 use crate::record::fault_windows::fault_windows;
 use crate::recording::{Invocation, Recording};
 

@@ -14,10 +14,10 @@ use raftlab_common::Verdict;
 use raftlab_common::format::grouped;
 use raftlab_judge::history::LoggedWrite;
 use raftlab_judge::journals::{Commit, Figures, ServerFigures, write_fingerprint};
-use raftlab_monitoring::Sample;
 
 use self::log::{Entry, EntryId, Log};
 use super::{Check, CheckResult, Replay};
+use crate::monitoring::Sample;
 use crate::record::Record;
 use crate::record::disk_log::{DiskWrite, Logs};
 

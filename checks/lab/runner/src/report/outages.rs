@@ -9,14 +9,14 @@
 use std::collections::BTreeMap;
 
 use raftlab_common::format::duration;
-use raftlab_monitoring::roles::{Leadership, leaderless};
-use raftlab_monitoring::{Sample, Span};
 use raftlab_workload::operation::Action;
 use serde::Serialize;
 
 use super::Analysis;
 use super::causes::{Cause, UnusedMajority};
 use super::conditions::Conditions;
+use crate::monitoring::roles::{Leadership, leaderless};
+use crate::monitoring::{Sample, Span};
 use crate::record::{Record, Samples};
 use crate::recording::SAMPLES_EVERY_US;
 

@@ -1,12 +1,12 @@
 //! The phases of a scenario, and what the clients of its load have experienced in each.
 
 use raftlab_common::format::{duration, float, grouped};
-use raftlab_monitoring::roles::Leadership;
-use raftlab_monitoring::{Span, seconds};
 use raftlab_replica::telemetry::syncs::percentile;
 use raftlab_scenario::Command;
 use serde::Serialize;
 
+use crate::monitoring::roles::Leadership;
+use crate::monitoring::{Span, seconds};
 use crate::record::Record;
 use crate::table::{NONE, Table};
 

@@ -1,9 +1,8 @@
 //! The scenario and the results of its run, as text for a reviewer. For a simulated run it depends only on the seed.
 
+use raftlab_api::event::EventKind;
 use raftlab_common::format::{duration, grouped};
 use raftlab_judge::journals::{Commit, Events, Figures};
-use raftlab_monitoring::EventLine;
-use raftlab_replica::telemetry::event::EventKind;
 use raftlab_scenario::Time;
 use raftlab_viewer::decision::Subject;
 use raftlab_viewer::stream::{Event, Kind, ServerState};
@@ -12,6 +11,7 @@ use raftlab_workload::operation::{Operation, Outcome};
 use super::failovers::Failover;
 use super::phases;
 use super::{Check, Report};
+use crate::monitoring::EventLine;
 use crate::record::Record;
 use crate::table::{NONE, Table};
 use crate::transcript::transcript;

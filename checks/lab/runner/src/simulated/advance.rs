@@ -3,10 +3,9 @@
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 
+use raftlab_api::event::EventKind;
+use raftlab_api::peers::server_name;
 use raftlab_core::{ServerId, Time};
-use raftlab_monitoring::{EventLine, Sample};
-use raftlab_replica::network::peers::server_name;
-use raftlab_replica::telemetry::event::EventKind;
 use raftlab_replica::telemetry::metrics::{self, Metrics};
 use raftlab_scenario::Proposal;
 use raftlab_sim::{ClientId, ClientResponse, FinishedRequest, Simulation, Violation};
@@ -17,6 +16,7 @@ use super::spec::Settings;
 use super::workers::{outcome, reason};
 use super::{Inputs, Limits};
 use crate::backend::Request;
+use crate::monitoring::{EventLine, Sample};
 use crate::record::{Fact, Samples, ServerFailure};
 use crate::recording::{Recording, SAMPLES_EVERY_US};
 

@@ -1,9 +1,9 @@
 //! Fault injection in a simulation.
 
+use raftlab_api::chaos::Damage;
+use raftlab_api::chaos::{Direction, DiskFault, LinkFault};
 use raftlab_common::{Failure, micros};
 use raftlab_core::{ServerId, Span};
-use raftlab_replica::faults::chaos::{Direction, DiskFault, LinkFault};
-use raftlab_replica::storage::wal::Damage;
 use raftlab_scenario::{DataFault, Injection, Proposal};
 use raftlab_sim::{ClientId, JoinMode, Simulation};
 

@@ -3,12 +3,12 @@
 use std::num::{NonZero, NonZeroUsize};
 
 use raftlab_actors::Weakening;
+use raftlab_api::protocol::{FLAGS, Protocol, parse};
 use raftlab_common::suggest::similar;
 use raftlab_common::{Failure, duration, micros, size, switch};
 use raftlab_core::{Features, Limits, Rule, Span, Time};
 use raftlab_replica::network::wire;
 use raftlab_replica::replica::ReplicaLimits;
-use raftlab_replica::replica::protocol::{FLAGS, Protocol, parse};
 use raftlab_replica::store::SESSIONS_MAX;
 use raftlab_sim::{Bandwidth, Durations, Latency, Spec};
 use raftlab_traces::gallery;

@@ -429,7 +429,7 @@ impl Plan {
     /// The loss comes at the worst moment. Only a bare majority has the last write, and of that majority only the server
     /// without its data returns. If the others count its vote, they elect a leader without the write.
     ///
-    /// A peer can prove a loss only if it has heard of the lost data ([`amnesia`](raftlab_replica::storage::amnesia)). So this check
+    /// A peer can prove a loss only if it has heard of the lost data. So this check
     /// begins with a healthy cluster, and is not one of the random faults.
     fn lose_data(&self, loss: DataFault, members: &[ServerId], unused: ServerId) -> Vec<Part> {
         let leader = members[0];

@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use raftlab_api::chaos::Damage;
+use raftlab_api::chaos::{DiskFault, LinkFault};
 use raftlab_common::format::float;
 use raftlab_core::ServerId;
-use raftlab_replica::faults::chaos::{DiskFault, LinkFault};
-use raftlab_replica::storage::wal::Damage;
 
 use super::random::Random;
 use crate::words::NAME_MAX;

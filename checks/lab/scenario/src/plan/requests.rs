@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
+use raftlab_api::Consistency;
 use raftlab_core::ServerId;
-use raftlab_replica::api::Consistency;
 use raftlab_workload::operation::Action;
 
 use super::random::Random;

@@ -3,14 +3,14 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use raftlab_api::event::EventKind;
+use raftlab_api::peers::Peers;
+use raftlab_api::role::{Role, RoleReason};
+use raftlab_api::{Standing, StatusDocument};
 use raftlab_core::{Payload, Role as CoreRole, ServerId, Time};
-use raftlab_replica::api::{Standing, StatusDocument};
 use raftlab_replica::audit::{AuditResult, equal};
-use raftlab_replica::network::peers::Peers;
 use raftlab_replica::replica::Replica;
-use raftlab_replica::telemetry::event::EventKind;
 use raftlab_replica::telemetry::metrics::{self, Metrics};
-use raftlab_replica::telemetry::role::{Role, RoleReason};
 use raftlab_replica::telemetry::status::Status;
 
 /// Compares a status with the replica that it describes. Readiness and the named leader also depend on other servers, and

@@ -4,8 +4,8 @@ use std::mem;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
+use raftlab_api::peers::Peers;
 use raftlab_core::{Body, Message, ServerId, Time};
-use raftlab_replica::network::peers::Peers;
 use raftlab_replica::network::wire::Received;
 use raftlab_replica::storage::amnesia::Claims;
 use rand_chacha::ChaCha8Rng;

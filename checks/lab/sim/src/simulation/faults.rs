@@ -1,11 +1,12 @@
 //! Fault injection: crashes, pauses, and faulty links, disks and clocks.
 
+use raftlab_api::chaos::Damage;
+use raftlab_api::chaos::{Direction, DiskFault, LinkFault};
 use raftlab_core::{ServerId, Span, Timer};
-use raftlab_replica::faults::chaos::{Direction, DiskFault, Fault, LinkFault};
+use raftlab_replica::faults::chaos::Fault;
 use raftlab_replica::faults::clock::TRUE_RATE_PPM;
 use raftlab_replica::replica::ReplicaInput;
 use raftlab_replica::storage::disk::{self, MemoryDisk};
-use raftlab_replica::storage::wal::Damage;
 use rand_chacha::rand_core::Rng;
 
 use super::{Scheduled, Simulation};

@@ -2,10 +2,10 @@
 
 use std::fmt;
 
+use raftlab_api::chaos::Damage;
 use raftlab_core::{Chunk, Features, Input, ServerId, Span, Term};
 use raftlab_replica::replica::Request;
 use raftlab_replica::storage::disk::Fault;
-use raftlab_replica::storage::wal::Damage;
 
 /// Something that happens to a single replica. An event that is impossible at its time has no effect, so any list of events
 /// can be played, and a failing one can be shrunk.

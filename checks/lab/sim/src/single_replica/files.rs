@@ -2,11 +2,12 @@
 
 use std::ops::ControlFlow;
 
+use raftlab_api::chaos::Damage;
 use raftlab_core::{Body, Chunk, Durable, Index, Input, LogId};
 use raftlab_replica::audit::{AuditResult, equal, equal_durable};
 use raftlab_replica::storage::disk::{Disk, Fault, MemoryDisk};
 use raftlab_replica::storage::snapshots::{Done, Job, SnapshotInput};
-use raftlab_replica::storage::wal::{self, Damage, snapshot_index, snapshot_name};
+use raftlab_replica::storage::wal::{self, snapshot_index, snapshot_name};
 
 use super::{SingleReplica, Thread};
 use crate::contacts::Contacts;
@@ -118,7 +119,7 @@ impl SingleReplica {
     pub(super) fn rot(&mut self, random: usize) {
         self.cancel_fault();
         if self.host.damaged_snapshot.is_none()
-            && let Ok(Some((file, _))) = Damage::Snapshot.inject(self.host.disk(), random)
+            && let Ok(Some((file, _))) = wal::inject(Damage::Snapshot, self.host.disk(), random)
         {
             self.host.damaged_snapshot = Some(file);
         }
@@ -135,7 +136,7 @@ impl SingleReplica {
 
         // Damage may hit bytes that the log does not need. Any other must make the server refuse the log.
         let copy = self.host.disk().crash(|| true);
-        if damage.inject(&copy, random).is_ok()
+        if wal::inject(damage, &copy, random).is_ok()
             && let Ok(accepted) = wal::inspect(&copy, &mut |_| {})
         {
             let found = accepted.map_or_default(|log| log.durable);

@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
+use raftlab_api::role::Role;
 use raftlab_core::{DiskIo, Features, Limits, ServerId, Span, Time, Timing};
 use raftlab_replica::replica::ReplicaLimits;
 use raftlab_replica::store::SESSIONS_MAX;
-use raftlab_replica::telemetry::role::Role;
 use raftlab_sim::{Durations, Flaw, HostBugs, JoinMode, NoObserver, Simulation, Spec};
 
 pub const MS: u64 = 1000;

@@ -2,9 +2,9 @@
 
 use std::fmt;
 
+use raftlab_api::event::EventKind;
 use raftlab_common::format::{duration, float, grouped, joined};
-use raftlab_monitoring::EventLine;
-use raftlab_replica::telemetry::event::EventKind;
+use raftlab_runner::monitoring::EventLine;
 use raftlab_runner::{Record, Report, Verdict};
 use raftlab_workload::operation::{Operation, Outcome};
 

@@ -12,7 +12,7 @@ use axum::{Router, middleware};
 use parking_lot::Mutex;
 use raftlab_common::{Failure, exit};
 use raftlab_core::ServerId;
-use raftlab_monitoring::Second;
+use raftlab_runner::monitoring::Second;
 use raftlab_server::http::connections;
 use raftlab_workload::operation::Outcome;
 use tokio::sync::{mpsc, watch};

@@ -4,11 +4,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use raftlab_api::Code;
 use raftlab_client::client::{FailureObserver, Options, Reason, RequestError};
 use raftlab_client::load::{self, Limits, Running, Target};
 use raftlab_common::Failure;
 use raftlab_core::ServerId;
-use raftlab_replica::api::Code;
 use tokio::time::MissedTickBehavior;
 
 use super::Processes;

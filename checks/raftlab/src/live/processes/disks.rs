@@ -5,9 +5,10 @@ use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
 use fs_err as fs;
+use raftlab_api::chaos::Damage;
 use raftlab_common::{Failure, os};
 use raftlab_replica::storage::disk::{Directory, LOCK, PROFILE};
-use raftlab_replica::storage::wal::Damage;
+use raftlab_replica::storage::wal;
 
 use raftlab_scenario::DataFault;
 
@@ -71,7 +72,7 @@ fn rot(damage: Damage, log: &Path) -> Result<String, Failure> {
     };
     let files = opened.map_err(failed)?;
 
-    let Some((file, offset)) = damage.inject(&files, random).map_err(failed)? else {
+    let Some((file, offset)) = wal::inject(damage, &files, random).map_err(failed)? else {
         let missing = if damage == Damage::Snapshot {
             "snapshot"
         } else {

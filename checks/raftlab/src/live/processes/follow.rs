@@ -5,14 +5,14 @@ use std::io::Read;
 use std::sync::Arc;
 use std::time::Duration;
 
+use raftlab_api::event::Event;
 use raftlab_client::client::ServerHandle;
 use raftlab_common::os;
 use raftlab_core::ServerId;
-use raftlab_replica::telemetry::event::Event;
+use raftlab_runner::monitoring::EventLine;
 use raftlab_scenario::{Fault, Target};
 
 use futures_util::future::join_all;
-use raftlab_monitoring::EventLine;
 use raftlab_runner::backend::{Lifecycle, Monitor};
 use raftlab_runner::record::{Change, ChangeKind, Fact, ServerFailure};
 use raftlab_runner::recording::SAMPLES_EVERY_US;

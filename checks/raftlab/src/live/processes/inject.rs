@@ -2,9 +2,9 @@
 
 use std::path::Path;
 
+use raftlab_api::chaos::Damage;
 use raftlab_common::Failure;
 use raftlab_core::ServerId;
-use raftlab_replica::storage::wal::Damage;
 
 use super::system::System;
 use super::udp::Udp;

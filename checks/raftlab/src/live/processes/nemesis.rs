@@ -8,15 +8,14 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
+use raftlab_api::Consistency;
+use raftlab_api::chaos::Damage;
+use raftlab_api::chaos::{Direction, DiskFault};
 use raftlab_common::Failure;
 use raftlab_common::micros;
 use raftlab_common::os::Signal;
 use raftlab_core::ServerId;
-use raftlab_replica::api::Consistency;
-use raftlab_replica::faults::chaos::{
-    Delivery, Direction, DiskFault, Fault as Counter, FaultCounters, Links,
-};
-use raftlab_replica::storage::wal::Damage;
+use raftlab_replica::faults::chaos::{Delivery, Fault as Counter, FaultCounters, Links};
 
 use self::disk::Tracer;
 pub use self::proxy::{listen, source};

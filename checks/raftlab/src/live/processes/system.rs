@@ -7,13 +7,13 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::process::ExitStatus;
 
+use raftlab_api::Consistency;
+use raftlab_api::StatusDocument;
 use raftlab_client::client::RequestError;
 use raftlab_client::client::{Options, ServerHandle};
 use raftlab_client::load::Target;
 use raftlab_common::Failure;
 use raftlab_core::ServerId;
-use raftlab_replica::api::Consistency;
-use raftlab_replica::api::StatusDocument;
 use raftlab_runner::Journals;
 use raftlab_runner::backend::Answer;
 use raftlab_scenario::{Expected, Injection, Proposal, Scenario};

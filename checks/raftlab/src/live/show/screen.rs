@@ -4,7 +4,7 @@ use std::io::{IsTerminal, stdout};
 use std::time::Duration;
 
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
-use raftlab_monitoring::seconds;
+use raftlab_runner::monitoring::seconds;
 use raftlab_terminal::console::{for_terminal, text_width, wrap_words};
 use raftlab_viewer::stream::{EntryKind, LogEntry, Role, ServerState, Status};
 

@@ -4,8 +4,8 @@ use std::fmt;
 use std::num::NonZeroUsize;
 use std::sync::Arc;
 
+use raftlab_api::peers::Address;
 use raftlab_core::{Payload, Request, Sequence, ServerId, SessionId};
-use raftlab_replica::network::peers::Address;
 use raftlab_replica::network::wire::COMMAND_BYTES_MAX;
 use raftlab_replica::store::{Bytes, Command, FoundingId, MemberChange, Operation};
 use rand_chacha::ChaCha8Rng;

@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use raftlab_api::peers::Address;
 use raftlab_core::{Index, LogId, Request, Sequence, ServerId, SessionId};
-use raftlab_replica::network::peers::Address;
 use raftlab_replica::store::{
     Applied, Bytes, Command, FoundingId, MemberChange, Operation, Pair, Response,
 };

@@ -3,9 +3,8 @@
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
+use raftlab_api::peers::{Address, AddressBook, HostPort, Peers};
 use raftlab_core::ServerId;
-
-use crate::network::peers::{Address, AddressBook, HostPort, Peers};
 
 /// The addresses of all servers, as they are given and as they are resolved.
 #[derive(Debug, Default)]

@@ -13,11 +13,12 @@ use std::thread;
 use std::time::Duration;
 
 use parking_lot::{Condvar, Mutex};
+use raftlab_api::chaos::DiskFault;
 use raftlab_common::os;
 
 use super::File;
 use super::directory::PROFILE;
-use crate::faults::chaos::{DiskFault, Fault, FaultCounters};
+use crate::faults::chaos::{Fault, FaultCounters};
 
 /// Interval at which a blocked sync checks whether the process is stopping.
 const STALL_POLL_INTERVAL: Duration = Duration::from_millis(20);

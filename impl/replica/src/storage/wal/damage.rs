@@ -2,64 +2,52 @@
 
 use std::io;
 
-use serde::{Deserialize, Serialize};
+use raftlab_api::chaos::Damage;
 
 use super::frame::FREE;
 use super::segment::{HEADER_BYTES, is_unfinished, segment_number, snapshot_index};
 use crate::storage::disk::{Disk, File, SECTOR_BYTES};
 
-/// Damage that recovery must notice by itself.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Damage {
-    /// One bit is flipped, in any file.
-    Bit,
-    /// The last segment is zeros, from one of the sectors with records to its end.
-    Zeros,
-    /// The last segment is missing.
-    LastSegment,
-    /// One bit is flipped in the newest snapshot. Only this damage is possible while the server runs.
-    Snapshot,
-}
-
-impl Damage {
-    /// Damages a log. `random` selects the place. Returns the file and the offset at which the damage begins, or `None`
-    /// if there is no log, or no snapshot to damage.
-    ///
-    /// # Errors
-    ///
-    /// Returns the disk's error.
-    pub fn inject(self, disk: &impl Disk, random: usize) -> io::Result<Option<(String, usize)>> {
-        // Find the file to damage: the newest snapshot, or else the last segment. A flipped bit may hit any of `names`.
-        let mut names = disk.names()?;
-        names.retain(|name| !is_unfinished(name));
-        if self == Damage::Snapshot {
-            let newest = names.iter().filter_map(|name| snapshot_index(name)).max();
-            names.retain(|name| newest.is_some() && snapshot_index(name) == newest);
-        }
-        let is_target = |name: &&String| self == Damage::Snapshot || segment_number(name).is_some();
-        let Some(last) = names.iter().rfind(is_target).cloned() else {
-            return Ok(None);
-        };
-
-        let patch = match self {
-            Damage::LastSegment => {
-                disk.remove(&last)?;
-                disk.sync()?;
-                return Ok(Some((last, 0)));
-            }
-            Damage::Zeros => Some(zeros(disk, last, random)?),
-            Damage::Bit | Damage::Snapshot => flipped_bit(disk, names, random)?,
-        };
-        let Some(patch) = patch else {
-            return Ok(None);
-        };
-
-        let mut file = disk.open(&patch.name)?;
-        file.write_at(patch.offset as u64, &patch.bytes)?;
-        file.sync()?;
-        Ok(Some((patch.name, patch.offset)))
+/// Damages a log. `random` selects the place. Returns the file and the offset at which the damage begins, or `None`
+/// if there is no log, or no snapshot to damage.
+///
+/// # Errors
+///
+/// Returns the disk's error.
+pub fn inject(
+    damage: Damage,
+    disk: &impl Disk,
+    random: usize,
+) -> io::Result<Option<(String, usize)>> {
+    // Find the file to damage: the newest snapshot, or else the last segment. A flipped bit may hit any of `names`.
+    let mut names = disk.names()?;
+    names.retain(|name| !is_unfinished(name));
+    if damage == Damage::Snapshot {
+        let newest = names.iter().filter_map(|name| snapshot_index(name)).max();
+        names.retain(|name| newest.is_some() && snapshot_index(name) == newest);
     }
+    let is_target = |name: &&String| damage == Damage::Snapshot || segment_number(name).is_some();
+    let Some(last) = names.iter().rfind(is_target).cloned() else {
+        return Ok(None);
+    };
+
+    let patch = match damage {
+        Damage::LastSegment => {
+            disk.remove(&last)?;
+            disk.sync()?;
+            return Ok(Some((last, 0)));
+        }
+        Damage::Zeros => Some(zeros(disk, last, random)?),
+        Damage::Bit | Damage::Snapshot => flipped_bit(disk, names, random)?,
+    };
+    let Some(patch) = patch else {
+        return Ok(None);
+    };
+
+    let mut file = disk.open(&patch.name)?;
+    file.write_at(patch.offset as u64, &patch.bytes)?;
+    file.sync()?;
+    Ok(Some((patch.name, patch.offset)))
 }
 
 /// Bytes that overwrite a part of a file.

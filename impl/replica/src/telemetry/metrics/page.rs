@@ -9,13 +9,13 @@ use prometheus_client::metrics::counter::ConstCounter;
 use prometheus_client::metrics::gauge::ConstGauge;
 use prometheus_client::metrics::{MetricType, TypedMetric};
 use prometheus_client::registry::Registry;
+use raftlab_api::role::Role;
 use raftlab_common::format::float;
 use raftlab_common::os::memory;
 use strum::VariantArray;
 
 use super::Metrics;
 use crate::network::wire::Dropped;
-use crate::telemetry::role::Role;
 use crate::telemetry::syncs::{SYNC_BUCKETS_US, SyncCounts};
 use crate::telemetry::traffic::{Kind, Peer, Traffic};
 

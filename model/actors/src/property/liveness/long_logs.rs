@@ -8,11 +8,11 @@ use std::fmt;
 use std::sync::Arc;
 
 use raftlab_common::faults::{Faults, Links};
+use raftlab_common::panics::{catch_panic, located_panic_message};
 use raftlab_core::{
     Command, Config, Driver, Durable, Entry, Features, Index, Input, Limits, LogId, Options,
     Payload, Raft, Rule, ServerId, Snapshot, Term, Time, Timer, Voters, Write,
 };
-use raftlab_engine::{catch_panic, located_panic_message};
 
 use super::goals::{followers_have_caught_up, last_phase};
 use super::run::Run;

@@ -69,7 +69,7 @@ const LOAD_WITHOUT_N3: Phase = Phase {
 };
 
 /// All liveness properties.
-pub const LIVENESS: &[Property] = &[
+pub static LIVENESS: &[Property] = &[
     SERVES,
     SERVES_DESPITE_FAULTS,
     LEADER_STAYS,

@@ -24,11 +24,28 @@ impl<const W: usize> Recent<W> {
         Recent(vec![[u32::MAX; W]; RECENT_SLOTS].into())
     }
 
-    /// Adds a candidate. Returns false if it is there already.
     #[inline]
-    fn insert(&mut self, candidate: &Candidate<W>) -> bool {
-        let slot = &mut self.0[(candidate.fingerprint >> 40) as usize % RECENT_SLOTS];
-        std::mem::replace(slot, candidate.state) != candidate.state
+    fn slot(&mut self, candidate: &Candidate<W>) -> &mut State<W> {
+        &mut self.0[(candidate.fingerprint >> 40) as usize % RECENT_SLOTS]
+    }
+
+    /// Adds the candidates of a `batch`, and removes from it those that are here already.
+    fn sift(&mut self, batch: &mut Vec<Candidate<W>>) {
+        let mut touched = 0;
+        for candidate in &*batch {
+            touched ^= self.slot(candidate)[0];
+        }
+        black_box(touched);
+
+        // Every candidate is copied, because the processor could not predict a branch.
+        let mut kept = 0;
+        for position in 0..batch.len() {
+            let candidate = batch[position];
+            let earlier = std::mem::replace(self.slot(&candidate), candidate.state);
+            batch[kept] = candidate;
+            kept += usize::from(earlier != candidate.state);
+        }
+        batch.truncate(kept);
     }
 }
 
@@ -92,10 +109,12 @@ impl<const W: usize> Worker<Caches<'_, W>> {
             if machine.properties.reads_transitions || level.has_unreported((*findings).into()) {
                 self.check_step(level, *candidate, *findings);
             }
-            // Each step that leaves the boundary must be found, to be removed from the counts.
-            if self.cache.recent.insert(candidate) || machine.has_boundary {
-                batch.push(*candidate);
-            }
+            batch.push(*candidate);
+        }
+
+        // Each step that leaves the boundary must be found, to be removed from the counts.
+        if !machine.has_boundary {
+            self.cache.recent.sift(batch);
         }
 
         taken.clear();
@@ -197,13 +216,20 @@ impl<const W: usize> Worker<Caches<'_, W>> {
         if level.defers {
             return level.count_words(0, batch.len() as u64);
         }
-        self.touch_cells(batch);
-        let actors = self.cache.machine.actors;
-        for candidate in batch
-            .iter()
-            .filter(|candidate| candidate.via.changes_actor())
-        {
-            touched ^= u64::from(self.cache.evaluator.touch(&candidate.state[..actors]));
+        let machine = self.cache.machine;
+        let changing = || {
+            batch
+                .iter()
+                .filter(|candidate| candidate.via.changes_actor())
+        };
+        for candidate in changing() {
+            for &cell in &candidate.state[..machine.actors] {
+                touched ^= u64::from(machine.local_of(cell));
+            }
+        }
+        for candidate in changing() {
+            let cells = &candidate.state[..machine.actors];
+            touched ^= u64::from(self.cache.evaluator.touch(cells, candidate.via.actor()));
         }
         black_box(touched);
         for candidate in &*batch {

@@ -182,7 +182,10 @@ impl Machine<'_> {
     /// The key is the sum of the content hashes of the actor state and of each message, or in an ordered network of
     /// each queue.
     fn cell_of(&self, key: u128, local: u32, inbox: impl FnOnce() -> Box<[u32]>) -> u32 {
-        let make = || {
+        let make = |number| {
+            self.cell_locals
+                .make(number)
+                .store(local, Ordering::Relaxed);
             let known = self.locals.get(local);
             let mut cell = Cell {
                 fingerprint: fold(key, self.seed),
@@ -205,7 +208,7 @@ impl Machine<'_> {
             cell
         };
 
-        self.cells.intern(key, make).0
+        self.cells.intern_at(key, make).0
     }
 
     /// Returns the number of the cell that results if the messages of `bundle` arrive in the inbox of cell `number`. A

@@ -48,8 +48,8 @@ pub(crate) struct Sending {
     pub to: u32,
     /// Id of the list of messages.
     pub bundle: u32,
-    /// The same messages as bits of an inbox that is a bit set: the index of their word, and the bits in it. `None` if
-    /// inboxes are lists, or if the messages lie in several words.
+    /// The same messages in an inbox that is a bit set: the index of their word, and their bits in that word. It is
+    /// `None` if inboxes are lists, or if the messages lie in several words.
     pub bits: Option<(u32, u32)>,
 }
 
@@ -74,6 +74,20 @@ impl<'m> Machine<'m> {
             known.set(ordinal, number)
         });
         *self.outcomes.get(number).get().expect("an assigned number")
+    }
+
+    /// Reads the known outcomes of these deliveries, and the actor states after them, to bring them into the processor's
+    /// cache.
+    pub(crate) fn touch_arrivals(&self, local: u32, envelopes: &[u32]) {
+        let known = &self.locals.get(local).on_arrival;
+        let mut touched = 0;
+        for &envelope in envelopes {
+            let number = known.get(self.envelopes.get(envelope).ordinal);
+            if let Some(outcome) = number.and_then(|number| self.outcomes.get(number).get()) {
+                touched ^= self.locals.key(outcome.local);
+            }
+        }
+        std::hint::black_box(touched);
     }
 
     /// Returns all events without a message in this actor state: timeouts, crashes, recovery and random choices.

@@ -162,6 +162,7 @@ impl<'m> Machine<'m> {
         let mut messages = self.messages(cell);
         self.network
             .keep_heads(&mut messages, |message| self.flow(message));
+        self.touch_arrivals(cell.local, &messages);
         for &message in &messages {
             let known = self.envelopes.get(message);
             if self.lossy {

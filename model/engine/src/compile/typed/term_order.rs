@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use raftlab_common::panics::catch;
 use stateright::actor::{Actor, Envelope, Id};
 
 use super::TypedModel;
@@ -13,7 +14,6 @@ use crate::api::error::Error;
 use crate::api::reductions::Terms;
 use crate::api::system::{Msg, System};
 use crate::compile::local::{Event, Local, Origin, Transition};
-use crate::panics::catch;
 use crate::search::facts::PropertySet;
 use crate::store::hash::{Domain, content_hash};
 

@@ -16,6 +16,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
+use raftlab_common::panics::catch;
 use timely::communication::Allocator;
 use timely::communication::Hooks;
 use timely::communication::allocator::ProcessBuilder;
@@ -34,7 +35,6 @@ use super::connection::{Connection, Health, connect};
 use super::message::{Packet, Payload, Status};
 use crate::api::error::Error;
 use crate::api::settings::Cluster;
-use crate::panics::catch;
 
 /// Time for which a process that has lost another one still receives, and then sends, before it ends.
 const LAST_EXCHANGE: Duration = Duration::from_millis(100);

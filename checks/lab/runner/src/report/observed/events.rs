@@ -3,10 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
+use raftlab_api::event::EventKind;
+use raftlab_api::role::Role;
 use raftlab_judge::journals::{Events, Figures};
-use raftlab_monitoring::{EventLine, Sample};
-use raftlab_replica::telemetry::event::EventKind;
-use raftlab_replica::telemetry::role::Role;
 use raftlab_traces::explain::Reason;
 use raftlab_traces::stream::explained;
 use raftlab_viewer::stream::{
@@ -15,6 +14,7 @@ use raftlab_viewer::stream::{
 };
 
 use super::log::{Entry, EntryId, Log};
+use crate::monitoring::{EventLine, Sample};
 use crate::record::Record;
 use crate::record::disk_log::{DiskWrite, Logs};
 

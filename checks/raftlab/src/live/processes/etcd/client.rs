@@ -3,11 +3,11 @@
 use std::net::SocketAddr;
 
 use base64::prelude::{BASE64_STANDARD, Engine};
+use raftlab_api::{Code, ErrorDocument};
 use raftlab_client::client::{Client, HttpRequest, Options, Reason, RequestError};
 use raftlab_client::load::Target;
 use raftlab_common::Failure;
 use raftlab_judge::history::{Action, Outcome};
-use raftlab_replica::api::{Code, ErrorDocument};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};

@@ -1,8 +1,8 @@
 //! Events from etcd's log.
 
+use raftlab_api::event::{Event, EventKind};
+use raftlab_api::role::{Role, RoleReason};
 use raftlab_core::{ServerId, Term};
-use raftlab_replica::telemetry::event::{Event, EventKind};
-use raftlab_replica::telemetry::role::{Role, RoleReason};
 use serde::Deserialize;
 
 use super::{Etcd, url};

@@ -1,9 +1,9 @@
 //! Events from the log of hashicorp/raft, which are JSON.
 
+use raftlab_api::event::{Event, EventKind};
+use raftlab_api::peers::server_name;
+use raftlab_api::role::{Role, RoleReason};
 use raftlab_core::{Membership, ServerId, Term, Voters};
-use raftlab_replica::network::peers::server_name;
-use raftlab_replica::telemetry::event::{Event, EventKind};
-use raftlab_replica::telemetry::role::{Role, RoleReason};
 use serde_json::Value;
 
 /// Reads the log of one server, and remembers its role.

@@ -8,10 +8,11 @@ use std::sync::Arc;
 use std::time::{Duration, Instant, UNIX_EPOCH};
 
 use fs_err as fs;
+use raftlab_api::chaos::DiskFault;
 use raftlab_common::micros;
 use raftlab_common::{Failure, os};
 use raftlab_core::ServerId;
-use raftlab_replica::faults::chaos::{DiskFault, Fault as Counter};
+use raftlab_replica::faults::chaos::Fault as Counter;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{Rng, SeedableRng};
 use tokio::sync::watch;

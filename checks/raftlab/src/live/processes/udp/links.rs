@@ -5,8 +5,8 @@
 
 use std::collections::BTreeMap;
 
+use raftlab_api::chaos::{ChaosRequest, Direction, LinkFault};
 use raftlab_core::ServerId;
-use raftlab_replica::faults::chaos::{ChaosRequest, Direction, LinkFault};
 
 /// A link in one direction: sender and receiver.
 pub type Way = (ServerId, ServerId);

@@ -1,3 +1,0 @@
-//! Tests of what monitoring sees.
-
-mod metrics;

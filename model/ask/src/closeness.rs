@@ -1,8 +1,9 @@
 //! Measures how close a choice of servers is to answering a question. That guides the search, and decides no answer.
 
+use cel::IdedExpr;
 use cel::common::ast::{ComprehensionExpr, Expr, operators as op};
-use cel::{Context, IdedExpr, Value};
 
+use crate::evaluation::Evaluation;
 use crate::expression::{condition_of_macro, for_some_item};
 use crate::typecheck::call;
 
@@ -64,25 +65,30 @@ impl Goal {
     }
 
     /// Returns how much of the goal is reached, in percent. Shifts a bit for each part into `parts`: 1 if it is true.
-    pub fn percent(&self, context: &Context, parts: &mut u64) -> u32 {
+    pub fn percent(&self, evaluation: &Evaluation, parts: &mut u64) -> u32 {
         match self {
             Goal::All(goals) => {
-                let sum: u32 = goals.iter().map(|goal| goal.percent(context, parts)).sum();
+                let sum: u32 = goals
+                    .iter()
+                    .map(|goal| goal.percent(evaluation, parts))
+                    .sum();
                 sum / u32::try_from(goals.len()).unwrap_or(u32::MAX)
             }
             Goal::Any(goals) => {
-                let percents = goals.iter().map(|goal| goal.percent(context, parts));
+                let percents = goals.iter().map(|goal| goal.percent(evaluation, parts));
                 percents.max().unwrap_or(0)
             }
             Goal::Part { tree, sides } => {
-                let is_true = context.resolve(tree) == Ok(Value::Bool(true));
+                let is_true = evaluation.truth(tree) == Ok(true);
                 *parts = parts.rotate_left(1) ^ u64::from(is_true);
                 if is_true {
                     return 100;
                 }
 
                 // A comparison of numbers is nearly true if they are close.
-                let distance = sides.as_deref().and_then(|sides| distance(context, sides));
+                let distance = sides
+                    .as_deref()
+                    .and_then(|sides| distance(evaluation, sides));
                 distance.map_or(0, |distance| 60 / (1 + distance.min(5)))
             }
         }
@@ -90,9 +96,7 @@ impl Goal {
 }
 
 /// Returns the difference between two values, or `None` if they are not numbers.
-fn distance(context: &Context, [left, right]: &[IdedExpr; 2]) -> Option<u32> {
-    match (context.resolve(left).ok()?, context.resolve(right).ok()?) {
-        (Value::Int(left), Value::Int(right)) => left.abs_diff(right).try_into().ok(),
-        _ => None,
-    }
+fn distance(evaluation: &Evaluation, [left, right]: &[IdedExpr; 2]) -> Option<u32> {
+    let difference = evaluation.number(left)?.abs_diff(evaluation.number(right)?);
+    difference.try_into().ok()
 }

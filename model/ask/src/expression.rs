@@ -1,6 +1,6 @@
 //! Evaluates an expression on a cluster, for every choice of the servers `a`, `b` and `c`.
 //!
-//! `cel` takes far longer for an evaluation than the search takes for a state. But an expression reads only a few
+//! An evaluation for all choices takes longer than the search takes for a state. But an expression reads only a few
 //! fields, and most states agree in those. So each server is reduced to these fields, its *view*, and results are cached
 //! by the fingerprints of the views.
 
@@ -8,28 +8,24 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::hash::Hash;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 
+use cel::IdedExpr;
 use cel::common::ast::{ComprehensionExpr, Expr, LiteralValue, operators as op};
-use cel::{Context, Env, ExecutionError, IdedExpr, Value};
 use dashmap::{DashMap, DashSet};
 use raftlab_actors::{LastStep, Server};
+use raftlab_common::sort::sort_short;
 use raftlab_core::ServerId;
 use siphasher::sip128::{Hasher128, SipHasher13};
 
 use crate::closeness::Goal;
+use crate::evaluation::{Evaluation, Lack, Missing, View};
 use crate::source::{Mistake, Source};
-use crate::typecheck::{
-    Checked, Field, NAMES, OF_STEP, Origin, SERVERS, call, check, literal, unnumbered,
-};
-use crate::unknown::{Missing, missing_field};
+use crate::typecheck::{Checked, Field, NAMES, Origin, call, check, literal, unnumbered};
 use crate::variables::Datum;
 
 /// Number of results at which the cache is emptied. A long search would otherwise fill the memory.
 const CACHE_MAX: usize = 1 << 22;
-
-/// Maximum number of list items that one evaluation visits. It limits the cost of nested loops.
-const ITEMS_MAX: u32 = 50_000;
 
 /// What a question asks about its expression.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -72,7 +68,6 @@ pub(crate) struct Expression {
     pub checked: Checked,
     quantifier: Quantifier,
     parts: Vec<Part>,
-    functions: Arc<Env>,
     /// Outcomes by the fingerprint of what they depend on. Those of whole clusters are true if some choice is decisive.
     cache: DashMap<u128, Outcome>,
     goal: Goal,
@@ -130,21 +125,6 @@ pub(crate) struct Scene {
     chosen: Choice,
 }
 
-/// The fields that the expression reads of one server or of the step, in the order of [`Checked`].
-struct View {
-    values: Vec<Datum>,
-    fingerprint: u128,
-}
-
-/// One choice of the servers `a`, `b` and `c`, ready to be evaluated.
-struct Evaluation<'a> {
-    context: &'a Context<'a, 'a>,
-    /// Views that the expression can read.
-    visible: Vec<&'a View>,
-    /// Number of list items that the current evaluation has gone through.
-    items: &'a AtomicU32,
-}
-
 impl Expression {
     /// Parses an expression that comes after so many `earlier` ones in its sequence.
     pub fn parse(
@@ -169,7 +149,6 @@ impl Expression {
             checked,
             quantifier,
             parts,
-            functions: Arc::new(Env::stdlib()),
             cache: DashMap::new(),
             ratings: DashMap::new(),
             missing: DashSet::new(),
@@ -244,7 +223,7 @@ impl Expression {
     pub fn rate(&self, scene: &Scene) -> Vec<(Choice, Rating)> {
         self.for_each_choice(scene, &self.ratings, |evaluation| {
             let mut parts = 0;
-            let percent = evaluation.limited(|context| self.goal.percent(context, &mut parts));
+            let percent = self.goal.percent(evaluation, &mut parts);
             let outcome = self.evaluate(evaluation);
             Rating {
                 is_answer: outcome == self.wanted(),
@@ -257,7 +236,7 @@ impl Expression {
 
     /// Estimates the cost of [`rate`](Expression::rate), in units of about one step of the core.
     pub fn cost(&self, chosen: Choice, servers: &[&Server]) -> u64 {
-        // Log entries cost the most: each must be converted for `cel`, and views with logs are seldom in the cache. A
+        // Log entries cost the most: each must be copied and hashed, and views with logs are seldom in the cache. A
         // view of all servers is hardly ever there.
         let entries_of = |server: &&Server| {
             let values = self
@@ -348,38 +327,21 @@ impl Expression {
     ) -> Vec<(Choice, T)> {
         let views = &scene.servers;
         let all = self.checked.reads_all.then(|| unordered_fingerprint(views));
-        let items = AtomicU32::new(0);
-        let is_too_long = || items.fetch_add(1, Ordering::Relaxed) >= ITEMS_MAX;
 
-        // The context is the same for all choices, and most calls need none.
-        let mut context = None;
         let mut results = Vec::new();
         for choice in self.choices(scene.chosen, views.len()) {
             let used = named(choice).filter(|(name, _)| self.checked.names.contains(name));
             let chosen: Vec<_> = used.map(|(_, position)| &views[position]).collect();
             let fingerprints: Vec<_> = chosen.iter().map(|view| view.fingerprint).collect();
 
-            let result = cached(
-                cache,
-                fingerprint(&(fingerprints, all, scene.step.fingerprint)),
-                || {
-                    let context = context.get_or_insert_with(|| {
-                        let mut context = self.context(scene);
-                        context.set_interrupt(&is_too_long);
-                        context
-                    });
-                    for (name, view) in self.checked.names.iter().zip(&chosen) {
-                        context.add_variable_from_value(*name, self.value(view));
-                    }
-
-                    let others = views.iter().filter(|_| self.checked.reads_all);
-                    evaluate(&Evaluation {
-                        context,
-                        visible: chosen.iter().copied().chain(others).collect(),
-                        items: &items,
-                    })
-                },
-            );
+            let key = fingerprint(&(fingerprints, all, scene.step.fingerprint));
+            let evaluation = Evaluation {
+                checked: &self.checked,
+                servers: views,
+                step: &scene.step,
+                chosen: &chosen,
+            };
+            let result = cached(cache, key, || evaluate(&evaluation));
             results.push((choice, result));
         }
         results
@@ -406,29 +368,6 @@ impl Expression {
         choices
     }
 
-    /// Returns what the evaluations for all choices of servers have in common.
-    fn context<'a>(&self, scene: &Scene) -> Context<'a, 'a> {
-        let mut context = Context::with_env(Arc::clone(&self.functions));
-        if self.checked.reads_all {
-            let servers: Vec<_> = scene.servers.iter().map(|view| self.value(view)).collect();
-            context.add_variable_from_value(SERVERS, servers);
-        }
-
-        // An absent field is left out, so that `has` can tell, and reading it fails.
-        for owner in OF_STEP
-            .into_iter()
-            .filter(|_| !self.checked.step_fields.is_empty())
-        {
-            let fields = self.checked.step_fields.iter().zip(&scene.step.values);
-            let present = fields.filter(|(_, value)| !matches!(value, Datum::Absent));
-            let own = present.filter_map(|(field, value)| {
-                Some((field.name.strip_prefix(owner)?.strip_prefix('.')?, value))
-            });
-            context.add_variable_from_value(owner, object(own));
-        }
-        context
-    }
-
     /// Evaluates the expression, and its parts that have not been true yet.
     fn evaluate(&self, evaluation: &Evaluation) -> Outcome {
         for part in self
@@ -436,34 +375,22 @@ impl Expression {
             .iter()
             .filter(|part| !part.was_true.load(Ordering::Relaxed))
         {
-            if evaluation.limited(|context| context.resolve(&part.tree)) == Ok(Value::Bool(true)) {
+            if evaluation.truth(&part.tree) == Ok(true) {
                 part.was_true.store(true, Ordering::Relaxed);
             }
         }
 
-        let tree = &self.checked.tree;
-        let error = match evaluation.limited(|context| context.resolve(tree)) {
-            Ok(value) => {
+        match evaluation.truth(&self.checked.tree) {
+            Ok(truth) => {
                 self.had_value.store(true, Ordering::Relaxed);
-                return Outcome::Value(value == Value::Bool(true));
+                Outcome::Value(truth)
             }
-            Err(error) => error,
-        };
-
-        let is_non_member = |id: &str| evaluation.visible.iter().any(|view| view.leads_without(id));
-        let field = evaluation.limited(|context| missing_field(tree, context));
-        self.missing.insert(match (field, &error) {
-            (Some(field), _) => Missing::Field(field),
-            (None, ExecutionError::NoSuchKey(id)) if is_non_member(id) => Missing::NonMember,
-            (None, _) => return Outcome::Error(describe(&error).into()),
-        });
-        Outcome::Unknown
-    }
-
-    /// Returns a server as the expression sees it.
-    fn value(&self, view: &View) -> Value {
-        let names = self.checked.fields.iter().map(|field| field.name.as_str());
-        object(names.zip(&view.values))
+            Err(Lack::Error(error)) => Outcome::Error(error.into()),
+            Err(Lack::Unknown(missing)) => {
+                self.missing.insert(missing);
+                Outcome::Unknown
+            }
+        }
     }
 }
 
@@ -489,26 +416,6 @@ impl Origin {
     }
 }
 
-impl Evaluation<'_> {
-    /// Evaluates something, and interrupts it after [`ITEMS_MAX`] items of lists.
-    fn limited<T>(&self, evaluate: impl FnOnce(&Context) -> T) -> T {
-        self.items.store(0, Ordering::Relaxed);
-        evaluate(self.context)
-    }
-}
-
-impl View {
-    /// Returns whether this is a leader that has no matchIndex or nextIndex for the server with this `name`.
-    fn leads_without(&self, name: &str) -> bool {
-        self.values.iter().any(|value| match value {
-            Datum::ByServer(indexes) => {
-                !indexes.is_empty() && indexes.iter().all(|(id, _)| id.to_string() != name)
-            }
-            _ => false,
-        })
-    }
-}
-
 /// Returns the value that `cache` has for `key`, after computing it if necessary.
 fn cached<T: Clone>(cache: &DashMap<u128, T>, key: u128, compute: impl FnOnce() -> T) -> T {
     if let Some(known) = cache.get(&key) {
@@ -529,11 +436,6 @@ fn named(choice: Choice) -> impl Iterator<Item = (&'static str, usize)> {
     pairs.filter_map(|(name, position)| Some((name, position?)))
 }
 
-/// Returns a value of `cel` that has these fields.
-fn object<'a>(fields: impl Iterator<Item = (&'a str, &'a Datum)>) -> Value {
-    cel::to_value(fields.collect::<BTreeMap<_, _>>()).expect("CEL has a value for every datum")
-}
-
 pub(crate) fn fingerprint(value: &impl Hash) -> u128 {
     let mut hasher = SipHasher13::new();
     value.hash(&mut hasher);
@@ -543,28 +445,8 @@ pub(crate) fn fingerprint(value: &impl Hash) -> u128 {
 /// Returns a fingerprint of all views that does not depend on their order, which no expression can tell.
 fn unordered_fingerprint(views: &[View]) -> u128 {
     let mut fingerprints: Vec<_> = views.iter().map(|view| view.fingerprint).collect();
-    fingerprints.sort_unstable();
+    sort_short(&mut fingerprints, Ord::cmp);
     fingerprint(&fingerprints)
-}
-
-/// Says what an error of `cel` means in terms of Raft, and how to avoid it.
-fn describe(error: &ExecutionError) -> String {
-    match error {
-        // The evaluated tree counts entries from 0.
-        ExecutionError::IndexOutOfBounds(Value::Int(position)) => format!(
-            "a log has no entry {}. Its indexes run from 1 to its size, so test that first, as in `a.log.size() >= 2 && a.log[2].term == 1`",
-            position + 1
-        ),
-        ExecutionError::NoSuchKey(id) => {
-            format!(
-                "there is no matchIndex or nextIndex for {id}. Only a leader has them, so test `a.leader` first"
-            )
-        }
-        ExecutionError::Interrupted => format!(
-            "it goes through more than {ITEMS_MAX} items of lists. Nest fewer calls such as `exists` in each other"
-        ),
-        other => other.to_string(),
-    }
 }
 
 /// Adds the conditions within `node` that must be true to `parts`, the inner ones first. A condition whose truth would

@@ -9,14 +9,14 @@
 //! | `variables`, `step` | what an expression can read of a server, and of the last step |
 //! | `types`, `typecheck` | finding the mistakes in an expression before it is evaluated |
 //! | `source` | positions in the text of an expression |
-//! | `expression` | evaluating an expression on a cluster |
-//! | `unknown` | the values that a state can lack, such as a field of another kind of message |
+//! | `expression`, `evaluation` | evaluating an expression on a cluster, and for one choice of servers |
 //! | `sequence` | expressions that become true one after another |
 //! | `closeness` | how much of an expression is true, which guides the search |
 //! | `limits` | the bounds that limit what an expression reads |
 //! | `question` | the search for an answer |
 
 mod closeness;
+mod evaluation;
 mod expression;
 mod limits;
 mod question;
@@ -25,13 +25,12 @@ mod source;
 mod step;
 mod typecheck;
 mod types;
-mod unknown;
 mod variables;
 
+pub use self::evaluation::Missing;
 pub use self::expression::{Explanation, Quantifier};
 pub use self::limits::Limit;
 pub use self::question::{Answer, Example, NotFound, Question};
 pub use self::source::Mistake;
 pub use self::step::{STEP_VARIABLES, StepVariable};
-pub use self::unknown::Missing;
 pub use self::variables::{Datum, VARIABLES, Variable};

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use raftlab_actors::Violation;
 use raftlab_actors::{
     Bounds, Check, Condition, Property, Seen, Setup, Tolerates, WITNESSES, Witness,
 };
@@ -9,14 +10,14 @@ use raftlab_common::Failure;
 use raftlab_common::suggest::similar;
 use raftlab_guided::{Covered, Found, Guided, OneWorld};
 use raftlab_search::Method;
-use raftlab_traces::execution::{Execution, Violation};
+use raftlab_traces::execution::Execution;
 use raftlab_traces::trace::{QUESTION, REMARK, Trace, TraceError};
 
+use crate::evaluation::Missing;
 use crate::expression::{Explanation, Expression, Quantifier};
 use crate::limits::{self, Limit};
 use crate::sequence::Sequence;
 use crate::source::Mistake;
-use crate::unknown::Missing;
 
 /// Start of the question in a trace, if it asks whether the expression is always true.
 const ALWAYS: &str = "always: ";
@@ -229,7 +230,7 @@ impl Question {
         // An execution also counts as found if the evaluation of the expression fails in it. A simpler execution must
         // not turn such an error into an answer, or an answer into an error.
         let is_error = |violation: &Violation| {
-            let explanation = self.explain(&violation.execution);
+            let explanation = self.explain(&Execution::of_violation(violation));
             explanation.map(|explanation| explanation.error.is_some())
         };
         let was_error = is_error(&found.violation);
@@ -266,11 +267,12 @@ impl Question {
         violation: Violation,
     ) -> Result<Answer<Searched>, Failure> {
         let unexplained = || Failure::internal("the example does not answer the question");
+        let execution = Execution::of_violation(&violation);
         Ok(Answer::Found(Box::new(Example {
             bounds,
-            explanation: self.explain(&violation.execution).ok_or_else(unexplained)?,
+            explanation: self.explain(&execution).ok_or_else(unexplained)?,
             is_shortest: violation.shortest && self.skipped_steps() == 0,
-            execution: violation.execution,
+            execution,
         })))
     }
 

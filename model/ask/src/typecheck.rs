@@ -4,7 +4,6 @@
 //!
 //! - A path such as `a.before.disk.term` becomes the single field `before.disk.term` of `a`.
 //! - `filter` and `exists_one` leave out an item for which a leader has no matchIndex or nextIndex.
-//! - `log[i]` becomes `log[i - 1]`, because Raft counts from 1, and CEL from 0.
 
 use std::mem;
 
@@ -12,6 +11,7 @@ use cel::IdedExpr;
 use cel::common::ast::{
     CallExpr, ComprehensionExpr, Expr, LiteralValue, SelectExpr, operators as op,
 };
+use raftlab_common::sort::sort_short;
 use raftlab_common::suggest::similar;
 
 use crate::source::{Mistake, Source};
@@ -25,7 +25,7 @@ pub(crate) const NAMES: [&str; 3] = ["a", "b", "c"];
 /// Name of the list of all servers.
 pub(crate) const SERVERS: &str = "servers";
 
-/// Maximum depth of an expression's syntax tree. Each level takes much stack in an unoptimized `cel`.
+/// Maximum depth of an expression's syntax tree. Checking and evaluating it are recursive.
 const DEPTH_MAX: usize = 40;
 
 /// Names of the last step, and of its message.
@@ -125,7 +125,7 @@ pub(crate) fn check(source: &Source, earlier: usize) -> Result<Checked, Mistake>
     let mut tree = source.program.expression().clone();
     checker.expect(&mut tree, BOOL)?;
 
-    checker.checked.names.sort_unstable();
+    sort_short(&mut checker.checked.names, Ord::cmp);
     Ok(Checked {
         tree,
         ..checker.checked
@@ -490,8 +490,6 @@ impl Checker<'_> {
             }
             Type::List(Item::Entry, Order::ByIndex) => {
                 self.expect(index, NUMBER)?;
-                let one = literal(LiteralValue::Int(1.into()));
-                *index = call(op::SUBSTRACT, [mem::take(index), one]);
                 Ok(Type::One(Item::Entry))
             }
             other => {
@@ -506,12 +504,7 @@ impl Checker<'_> {
     }
 
     /// Prepares the lookup of a `server` in matchIndex or nextIndex, which lack the servers outside the configuration.
-    fn prepare_lookup(&mut self, indexes: &IdedExpr, server: &mut IdedExpr) {
-        // `cel` cannot look up null, so it is replaced by a key that is just as missing.
-        let is_null = call(op::EQUALS, [server.clone(), literal(LiteralValue::Null)]);
-        let missing = literal(LiteralValue::String("null".to_string().into()));
-        *server = call(op::CONDITIONAL, [is_null, missing, mem::take(server)]);
-
+    fn prepare_lookup(&mut self, indexes: &IdedExpr, server: &IdedExpr) {
         // One missing server would leave a whole count without a value. Only a server that does not lead is an error.
         if let Some(guards) = &mut self.guards {
             let size = call("size", [indexes.clone()]);

@@ -3,6 +3,7 @@
 use std::fmt;
 
 use raftlab_actors::Server;
+use raftlab_common::sort::sort_short;
 use raftlab_core::{Entry, Index, Payload, Progress, Role, ServerId, Term};
 use serde::{Serialize, Serializer};
 
@@ -17,7 +18,7 @@ pub struct Variable {
     pub(crate) read: fn(&Server) -> Datum,
 }
 
-/// The value of a variable. It is serialized as the value that an expression sees.
+/// The value of a variable. It is serialized for reports.
 #[derive(Clone, Debug, Hash, Serialize)]
 #[serde(untagged)]
 pub enum Datum {
@@ -86,7 +87,7 @@ const fn variable(name: &'static str, of_type: Type, read: fn(&Server) -> Datum)
 }
 
 /// Converts a term or an index. CEL has unsigned numbers, too, but cannot add a plain `1` to them.
-fn signed(number: u64) -> i64 {
+pub(crate) fn signed(number: u64) -> i64 {
     i64::try_from(number).unwrap_or(i64::MAX)
 }
 
@@ -108,7 +109,7 @@ pub(crate) fn log<'a>(entries: impl IntoIterator<Item = &'a Entry>) -> Datum {
 
 pub(crate) fn ids(ids: impl Iterator<Item = ServerId>) -> Datum {
     let mut ids: Vec<_> = ids.map(Some).collect();
-    ids.sort_unstable();
+    sort_short(&mut ids, Ord::cmp);
     Datum::List(ids.into_iter().map(Datum::Id).collect())
 }
 
@@ -121,6 +122,16 @@ fn committed(server: &Server) -> Datum {
     let not_applied = entries.iter().skip(applied.len());
     let known = not_applied.take_while(|entry| entry.id.index <= server.raft().commit());
     log(applied.iter().chain(known))
+}
+
+/// Returns the `kind` of an entry.
+pub(crate) fn kind_of(entry: &Entry) -> &'static str {
+    let [no_op, command, config] = KINDS;
+    match entry.payload {
+        Payload::Noop => no_op,
+        Payload::Command(_) => command,
+        Payload::Membership(_) => config,
+    }
 }
 
 fn led_terms(server: &Server) -> Datum {
@@ -157,7 +168,7 @@ fn by_server(server: &Server, own: Index, of_follower: fn(&Progress) -> Index) -
             raft.all_progress()
                 .map(|(id, progress)| (id, of_follower(progress))),
         );
-        indexes.sort_unstable();
+        sort_short(&mut indexes, Ord::cmp);
     }
     Datum::ByServer(indexes)
 }
@@ -181,20 +192,13 @@ fn as_fields<S: Serializer>(entry: &Entry, serializer: S) -> Result<S::Ok, S::Er
         index: i64,
         term: i64,
         kind: &'static str,
-        /// No expression can read this, because it names servers. It only lets entries differ in their content.
         content: String,
     }
 
-    let [no_op, command, config] = KINDS;
-    let kind = match entry.payload {
-        Payload::Noop => no_op,
-        Payload::Command(_) => command,
-        Payload::Membership(_) => config,
-    };
     let fields = Fields {
         index: signed(entry.id.index.0),
         term: signed(entry.id.term.0),
-        kind,
+        kind: kind_of(entry),
         content: entry.payload.to_string(),
     };
     fields.serialize(serializer)

@@ -91,7 +91,7 @@ for name in "$@"; do
         fi
     fi
 
-    PLANT=$name cargo test --quiet -p raftlab-suites walks_state_what_happened >/dev/null 2>&1 ||
+    PLANT=$name cargo test --quiet --workspace --test suites-tests walks_state_what_happened >/dev/null 2>&1 ||
         outcome='FAILED: an explanation is false'
 
     printf '%-12s %s\n' "$name" "$outcome"

@@ -234,7 +234,10 @@ fn compare_prints_two_runs_in_one_table() {
     ];
     let output = lab(&[&arguments[..], &[dir_of_both.to_str().unwrap()]].concat());
     assert_eq!(output.status.code(), Some(0), "{}", all_output(&output));
-    all_output(&output).lines().chain(["END"]).for_each(wording);
+    all_output(&output)
+        .lines()
+        .chain(["END"])
+        .for_each(|line| wording(line));
     std::fs::remove_dir_all(&dir_of_both).unwrap();
 
     // Two scenarios. The page shows the verdicts of both runs, and links to them.
@@ -246,7 +249,10 @@ fn compare_prints_two_runs_in_one_table() {
         "--dir",
         dir_of_both.to_str().unwrap(),
     ]);
-    all_output(&output).lines().chain(["END"]).for_each(wording);
+    all_output(&output)
+        .lines()
+        .chain(["END"])
+        .for_each(|line| wording(line));
     let page = dir_of_both.join("index.html");
     assert_eq!(passed_runs(&page), 2);
     assert_eq!(links(&page), ["a/index.html", "b/index.html"]);
@@ -328,7 +334,7 @@ fn run_lines(name: &str, lines: &str) -> Option<i32> {
     text.lines()
         .skip_while(|line| !line.ends_with("expect one done within 2s"))
         .skip(2)
-        .for_each(wording);
+        .for_each(|line| wording(line));
     // Otherwise lines could be missing at the end.
     wording("END");
     output.status.code()

@@ -22,11 +22,11 @@
 //! # all targets, in a few seconds
 //! cargo test --workspace fuzz::
 //! # one target with more cases
-//! RAFTLAB_FUZZ_CASES=10000000 cargo test --release -p raftlab-replica fuzz::datagram -- --nocapture
+//! RAFTLAB_FUZZ_CASES=10000000 cargo test --release -p raftlab-tests fuzz::datagram -- --nocapture
 //! # one case of one target
-//! RAFTLAB_FUZZ_FIRST=123456 RAFTLAB_FUZZ_CASES=1 cargo test -p raftlab-replica fuzz::datagram
+//! RAFTLAB_FUZZ_FIRST=123456 RAFTLAB_FUZZ_CASES=1 cargo test -p raftlab-tests fuzz::datagram
 //! # with libFuzzer, AFL or Honggfuzz
-//! cargo bolero test -p raftlab-replica fuzz::datagram
+//! cargo bolero test -p raftlab-tests fuzz::datagram
 //! ```
 //!
 //! Without a fuzzer, `ChaCha8` generates each case from its number. Every run therefore tests the same cases, and

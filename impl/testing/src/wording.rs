@@ -5,7 +5,8 @@
 
 use std::cell::RefCell;
 use std::fmt::Display;
-use std::path::{MAIN_SEPARATOR, Path, PathBuf};
+use std::panic::Location;
+use std::path::{MAIN_SEPARATOR, Path};
 use std::{fs, io};
 
 use crate::generated::compare_with_file;
@@ -15,19 +16,22 @@ thread_local! {
     static MESSAGES: RefCell<String> = RefCell::default();
 }
 
-/// Compares a message with the next line of `tests/wording/TEST.txt`. Line breaks do not count, nor does what differs
+/// Compares a message with the next line of `tests/wording/TEST.txt`, beside the caller. Line breaks do not count, nor does what differs
 /// between runs and systems: directories, and ports that the system chose.
 ///
 /// # Panics
 ///
 /// If the message differs from that line.
+#[track_caller]
 pub fn wording(message: impl Display) {
     let test = std::thread::current()
         .name()
         .expect("the thread of a test")
         .replace("::", ".");
-    // Cargo runs a test in the directory of its package.
-    let path = PathBuf::from(format!("tests/wording/{test}.txt"));
+    let mut folders = Path::new(Location::caller().file()).ancestors();
+    let tests = folders.find(|folder| folder.ends_with("tests"));
+    let path = repository().join(tests.expect("a caller in a folder `tests`"));
+    let path = path.join(format!("wording/{test}.txt"));
 
     let message = portable(message.to_string());
     let words: Vec<_> = message.split_whitespace().map(masked).collect();
@@ -54,14 +58,15 @@ fn assert_starts_with(golden: &Path, actual: &Path) {
     }
 }
 
+fn repository() -> &'static Path {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().nth(2);
+    root.expect("the repository")
+}
+
 /// Returns the message as it would be on Linux, in directories without spaces.
 fn portable(mut message: String) -> String {
-    let repository = Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().nth(2);
     let temporary = std::env::temp_dir();
-    for dir in [
-        repository.expect("the repository"),
-        temporary.components().as_path(),
-    ] {
+    for dir in [repository(), temporary.components().as_path()] {
         message = message.replace(&*dir.to_string_lossy(), "/dir");
     }
 

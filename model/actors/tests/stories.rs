@@ -747,7 +747,7 @@ fn role(raft: &Raft) -> String {
 
 /// Returns the paths of all scripts, sorted.
 fn scripts() -> Vec<PathBuf> {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/stories");
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../model/actors/tests/stories");
     let files = std::fs::read_dir(folder).expect("the stories are beside this file");
     let mut paths: Vec<_> = files
         .map(|file| file.expect("a readable folder").path())

@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use raftlab_replica::storage::wal;
 use raftlab_api::chaos::Damage;
 use raftlab_api::role::Role;
 use raftlab_core::{Change, ServerId};
+use raftlab_replica::storage::wal;
 use raftlab_replica::store::Operation;
 use raftlab_sim::{
     ClientRequest, ClientResponse, Durations, Flaw, HostBugs, JoinMode, NoBugs, NoObserver,
@@ -336,8 +336,7 @@ fn a_damaged_log_is_refused_without_any_peer() {
 fn a_refusal_to_start_without_an_injected_fault_is_a_failure() {
     let (mut simulation, [_, server, _]) = cluster(7, Arc::new(NoBugs));
     simulation.stop(server);
-    wal::inject(Damage::Zeros, simulation.server(server).unwrap().disk(), 0)
-        .unwrap();
+    wal::inject(Damage::Zeros, simulation.server(server).unwrap().disk(), 0).unwrap();
     simulation.start(server).unwrap_err();
     let server = simulation.server(server).unwrap();
     assert_eq!((server.refusal, server.failure.is_some()), (None, true));

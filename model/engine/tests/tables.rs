@@ -6,13 +6,13 @@
     reason = "only a part of each table is tested here"
 )]
 
-#[path = "../engine/src/store/chunks.rs"]
+#[path = "../src/store/chunks.rs"]
 mod chunks;
-#[path = "../engine/src/store/hash.rs"]
+#[path = "../src/store/hash.rs"]
 mod hash;
-#[path = "../engine/src/store/sync.rs"]
+#[path = "../src/store/sync.rs"]
 mod sync;
-#[path = "../engine/src/store/visited.rs"]
+#[path = "../src/store/visited.rs"]
 mod visited;
 
 use chunks::{CHUNKS, locate};

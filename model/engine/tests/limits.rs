@@ -282,7 +282,7 @@ fn peak() -> Option<usize> {
 }
 
 /// This test must run alone, because it measures the whole process:
-/// `cargo test -p raftlab-engine-tests --test slow reported_memory -- --ignored`.
+/// `cargo test -p raftlab-tests --test slow reported_memory -- --ignored`.
 #[test]
 #[ignore = "must run alone"]
 #[expect(clippy::cast_precision_loss, reason = "a ratio to print")]

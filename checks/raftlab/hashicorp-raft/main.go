@@ -1,4 +1,4 @@
-// A key-value server on hashicorp/raft, with the HTTP API of raftlab's own servers (impl/replica/src/api.rs).
+// A key-value server on hashicorp/raft, with the HTTP API of raftlab's own servers (impl/api).
 //
 // `raftlab run SCENARIO --on hashicorp` builds and starts it. To build it with the newest hashicorp/raft
 // instead of Debian's, run `go build -mod=mod -o kv .` in this directory, and choose it with

@@ -3,8 +3,8 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use raftlab_api::{Code};
 use anyhow::{Context, Result};
+use raftlab_api::Code;
 use raftlab_client::client::{Client, Options, Reason, RequestError};
 use raftlab_client::load::{self, Limits, Running, Target};
 use raftlab_workload::load::Plan;

@@ -1,17 +1,18 @@
 //! Deviations from today's design that a user has meant, as with `allow` for a lint.
 
-use std::collections::BTreeSet;
 use std::fmt;
 use std::hash::{Hash, Hasher};
 use std::sync::{Arc, PoisonError, RwLock};
+
+use raftlab_core::Set;
 
 /// Names of the internal invariants, proof obligations, liveness properties and witnesses that may be broken or missed.
 ///
 /// A search still checks them, but goes on. All copies share one record of what was found broken, allowed or not.
 #[derive(Clone, Default)]
 pub struct Allowed {
-    names: Arc<BTreeSet<&'static str>>,
-    broken: Arc<RwLock<BTreeSet<&'static str>>>,
+    names: Arc<Set<&'static str>>,
+    broken: Arc<RwLock<Set<&'static str>>>,
 }
 
 impl Allowed {
@@ -26,7 +27,7 @@ impl Allowed {
 
     /// Returns whether this name is allowed.
     pub fn has(&self, name: &str) -> bool {
-        self.names.contains(name)
+        self.names.contains(&name)
     }
 
     /// Records that what has this name is broken or missed. Returns whether that is allowed.
@@ -41,7 +42,7 @@ impl Allowed {
     /// Returns whether some search has found what has this name to be broken or missed.
     pub fn was_broken(&self, name: &str) -> bool {
         let broken = self.broken.read().unwrap_or_else(PoisonError::into_inner);
-        broken.contains(name)
+        broken.contains(&name)
     }
 }
 

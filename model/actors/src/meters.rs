@@ -1,9 +1,9 @@
 //! Counters of a search. The threads of a search share the model, so all counters are atomic.
 
 use std::array;
-use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 
+use raftlab_core::Set;
 use raftlab_core::{Body, Features};
 use stateright::actor::ActorModelAction;
 
@@ -83,7 +83,7 @@ pub struct Counters {
 pub(crate) struct Deliveries(AtomicU64);
 
 /// Names of some kinds of message, from [`Body::NAMES`].
-pub type MessageKinds = BTreeSet<&'static str>;
+pub type MessageKinds = Set<&'static str>;
 
 /// Placeholder for the search depth of a violation or witness that has not been found.
 const NEVER: u32 = u32::MAX;

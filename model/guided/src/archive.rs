@@ -5,7 +5,7 @@
 //! state, or for a message on its way to it (novelty search: Lipovetzky and Geffner, 2012). Their number hardly grows with
 //! the cluster.
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::HashSet;
 
 use foldhash::fast::FixedState;
 use raftlab_actors::Kind;
@@ -78,7 +78,7 @@ pub(crate) struct Archive {
     groups: Vec<(Promise, Vec<usize>)>,
     group_of_promise: Map<Promise, usize>,
     /// The positions in `groups`, by the stage of a sequence. Any other search has only one stage.
-    groups_of_stage: BTreeMap<usize, Vec<usize>>,
+    groups_of_stage: raftlab_core::Map<usize, Vec<usize>>,
     /// Strength of the strongest clue of any entry, or 0.
     pub strongest_clue: u32,
 }
@@ -105,7 +105,7 @@ impl Archive {
             novel: Vec::new(),
             groups: Vec::new(),
             group_of_promise: Map::default(),
-            groups_of_stage: BTreeMap::new(),
+            groups_of_stage: raftlab_core::Map::new(),
             strongest_clue: 0,
         }
     }
@@ -153,8 +153,10 @@ impl Archive {
         }
         if promise.strength() > 0 {
             let group = *self.group_of_promise.entry(promise).or_insert_with(|| {
-                let of_stage = self.groups_of_stage.entry(promise.clue.stage());
-                of_stage.or_default().push(self.groups.len());
+                let of_stage = self
+                    .groups_of_stage
+                    .get_or_insert(promise.clue.stage(), Vec::new());
+                of_stage.push(self.groups.len());
                 self.groups.push((promise, Vec::new()));
                 self.groups.len() - 1
             });

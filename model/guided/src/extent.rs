@@ -1,8 +1,7 @@
 //! The highest limits among the worlds of a search.
 
-use std::collections::BTreeMap;
-
 use raftlab_actors::{Bounds, BoundsPart};
+use raftlab_core::Map;
 
 /// The highest value that each limit has had in some world.
 #[derive(Clone, Debug, Default)]
@@ -13,7 +12,7 @@ pub struct Extent {
     pub lease_promise: u64,
     has_unlimited_timeouts: bool,
     /// The other limits, by their names in the text form of [`Bounds`].
-    limits: BTreeMap<&'static str, u64>,
+    limits: Map<&'static str, u64>,
 }
 
 impl Extent {
@@ -25,7 +24,7 @@ impl Extent {
 
         for part in world.parts() {
             if let BoundsPart::Limit(name, limit) = part {
-                let highest = self.limits.entry(name).or_default();
+                let highest = self.limits.get_or_insert(name, 0);
                 *highest = limit.max(*highest);
             }
         }
@@ -33,8 +32,8 @@ impl Extent {
 
     /// Returns the highest value of the limit with this name in the text form of [`Bounds`]. `None` if every world has
     /// left it at its default.
-    pub fn limit(&self, name: &str) -> Option<u64> {
-        self.limits.get(name).copied()
+    pub fn limit(&self, name: &'static str) -> Option<u64> {
+        self.limits.get(&name).copied()
     }
 
     /// Returns the highest limit on election timeouts, if every world has had one.

@@ -52,7 +52,6 @@ mod traits;
 mod visit;
 mod worlds;
 
-use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, mpsc};
 use std::time::{Duration, Instant};
 
@@ -61,6 +60,7 @@ use raftlab_actors::{
     Witness,
 };
 use raftlab_common::Failure;
+use raftlab_core::Map;
 use raftlab_engine::Limit;
 
 use self::cluster::Cluster;
@@ -270,7 +270,7 @@ impl Guided {
     ) -> Result<(Option<Found>, Covered), Failure> {
         let start = Instant::now();
         let mut planner = Planner::new(self);
-        let mut early_results = BTreeMap::new();
+        let mut early_results = Map::new();
         let mut next_to_plan = 0;
         let mut number = 0;
         let mut stuck = None;
@@ -291,7 +291,9 @@ impl Guided {
                 if let Some(result) = early_results.remove(&number) {
                     break result?;
                 }
-                early_results.extend(results.recv_timeout(Duration::from_millis(200)));
+                if let Ok((finished, result)) = results.recv_timeout(Duration::from_millis(200)) {
+                    early_results.insert(finished, result);
+                }
                 planner.covered.elapsed = start.elapsed();
                 watch(&planner.covered);
             };

@@ -1,10 +1,12 @@
 //! Chooses the world of each visit, from what the earlier visits have seen.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::HashSet;
 
+use foldhash::fast::FixedState;
 use raftlab_actors::{Bounds, FeatureSet, Property, Weakening};
 use raftlab_common::Failure;
 use raftlab_common::random::Rng;
+use raftlab_core::{Map, Set};
 
 use crate::judge::{Mistakes, hash};
 use crate::lead::{Lead, LeadKey};
@@ -56,17 +58,17 @@ pub(crate) struct Planner<'a> {
     /// The simplest lead for each clue and each number of servers.
     leads: Vec<Lead>,
     /// Position in `leads` by the key of the lead.
-    lead_of_clue: BTreeMap<LeadKey, usize>,
+    lead_of_clue: Map<LeadKey, usize>,
     /// All mistakes that were seen so far.
     mistakes: Mistakes,
     /// Worlds for which an exhaustive search was planned, in their text form.
-    searched: BTreeSet<String>,
+    searched: Set<String>,
     /// Work that those searches may take.
     exhaustive_work: Work,
     /// Hashes of the worlds in which random steps were taken.
-    visited_worlds: BTreeSet<u64>,
+    visited_worlds: HashSet<u64, FixedState>,
     /// Keys of the evaluations of a question that have been paid for.
-    evaluated: BTreeSet<u64>,
+    evaluated: HashSet<u64, FixedState>,
 }
 
 impl<'a> Planner<'a> {
@@ -79,12 +81,12 @@ impl<'a> Planner<'a> {
             },
             probing: guided.probing.clone(),
             leads: Vec::new(),
-            lead_of_clue: BTreeMap::new(),
+            lead_of_clue: Map::new(),
             mistakes: Mistakes::default(),
-            searched: BTreeSet::new(),
+            searched: Set::new(),
             exhaustive_work: 0,
-            visited_worlds: BTreeSet::new(),
-            evaluated: BTreeSet::new(),
+            visited_worlds: HashSet::default(),
+            evaluated: HashSet::default(),
         }
     }
 
@@ -141,8 +143,7 @@ impl<'a> Planner<'a> {
             self.mistakes |= lead.clue.mistakes;
             let position = *self
                 .lead_of_clue
-                .entry(lead.key())
-                .or_insert(self.leads.len());
+                .get_or_insert(lead.key(), self.leads.len());
             match self.leads.get_mut(position) {
                 None => self.leads.push(lead),
                 Some(known) if lead.complexity() <= known.complexity() => {
@@ -314,8 +315,8 @@ impl<'a> Planner<'a> {
             return None;
         }
         let mut leads: Vec<_> = self.leads.iter().collect();
-        let stages: BTreeSet<_> = leads.iter().map(|lead| lead.clue.stage()).collect();
-        let stage = late_stage(&Vec::from_iter(stages), rng);
+        let stages: Set<_> = leads.iter().map(|lead| lead.clue.stage()).collect();
+        let stage = late_stage(&stages, rng);
         leads.retain(|lead| lead.clue.stage() == stage);
 
         let candidates = (0..2).map(|_| rng.one_of(&leads));

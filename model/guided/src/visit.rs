@@ -1,11 +1,11 @@
 //! The search within one world.
 
 use std::cmp::Reverse;
-use std::collections::BTreeSet;
 
 use raftlab_actors::{Bounds, FeaturePairs, FeatureSet, MessageKinds, Witness};
 use raftlab_common::Failure;
 use raftlab_common::random::Rng;
+use raftlab_core::Set;
 
 use crate::cluster::{EventId, Position};
 use crate::judge::Mistakes;
@@ -51,7 +51,7 @@ pub(crate) struct RandomSteps {
     /// Execution to repeat first, as far as this world allows. It may be empty.
     pub opening: Story,
     /// Leads that the search has already.
-    pub known_leads: BTreeSet<LeadKey>,
+    pub known_leads: Set<LeadKey>,
     /// The way in which progress is checked.
     pub probing: Probing,
 }

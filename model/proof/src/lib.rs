@@ -5,10 +5,19 @@
 
 mod step;
 
-pub use step::{ConfigScan, OBLIGATIONS, ProofObligation, Transition, obligation};
+use raftlab_prover::language::Error;
+use raftlab_prover::proof::Proof;
+
+pub use self::step::{ConfigScan, OBLIGATIONS, ProofObligation, Transition, obligation};
 
 /// The text of the page with the obligations.
 pub const OBLIGATIONS_TEXT: &str = include_str!("../OBLIGATIONS.md");
 
-/// The text of the page that proves them to be enough.
-pub const PROOF_TEXT: &str = include_str!("../PROOF.md");
+/// Returns the proof that the obligations are enough, optionally `without` one of them.
+///
+/// # Errors
+///
+/// Returns the first mistake in the two pages, with its line.
+pub fn proof(without: Option<&str>) -> Result<Proof, Error> {
+    Proof::new(OBLIGATIONS_TEXT, include_str!("../PROOF.md"), without)
+}

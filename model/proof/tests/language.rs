@@ -2,7 +2,6 @@
 
 use raftlab_proof::OBLIGATIONS;
 use raftlab_prover::language::{Expr, Keyword, Page, Specification, rust};
-use raftlab_prover::proof::Proof;
 
 const DECLARATIONS: &str = "\
 A sentence. *(§1)*
@@ -166,12 +165,7 @@ fn operators_bind_as_documented() {
 
 #[test]
 fn each_claim_of_the_proof_has_a_sentence() {
-    let proof = Proof::new(
-        raftlab_proof::OBLIGATIONS_TEXT,
-        raftlab_proof::PROOF_TEXT,
-        None,
-    )
-    .unwrap();
+    let proof = raftlab_proof::proof(None).unwrap();
     proof.obligations().unwrap();
 
     let claims = [

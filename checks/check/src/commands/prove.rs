@@ -52,12 +52,8 @@ pub(super) fn prove(args: &ProveArgs, context: &Context) -> Result<u8, Failure> 
     let solver = Solver::find(args.solver.as_deref(), context)?;
     let began = Instant::now();
     let dir = RunDir::create(context.common.dir.as_deref(), "prove", &[REPORT])?;
-    let proof = Proof::new(
-        raftlab_proof::OBLIGATIONS_TEXT,
-        raftlab_proof::PROOF_TEXT,
-        without.map(|obligation| obligation.name),
-    )
-    .map_err(|error| mistake(&error))?;
+    let proof = raftlab_proof::proof(without.map(|obligation| obligation.name))
+        .map_err(|error| mistake(&error))?;
 
     let say = |text: String| context.print(WriteOut::Table, &fit(&(text + "\n")));
     print_heading(&proof, without, &solver, context.seed, &say);

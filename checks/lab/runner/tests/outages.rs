@@ -156,7 +156,7 @@ fn a_run_that_ends_right_after_an_election_does_not_end_in_an_outage() {
 fn an_outage_that_no_fault_explains_has_no_cause() {
     // Without this rule, a follower that has missed an entry never gets it.
     let lines = "up 3 --without rejection-goes-back; move-leader n1; load 1 clients reads 0:1 rate 20; \
-                 isolate n2; wait 300ms; heal; kill n3; skew n1 101%; wait 20s";
+                 isolate n2; wait 300ms; heal; kill n3; skew n1 101%; wait 6s";
     let headline = report(lines).verdict.headline;
     assert!(headline.contains("its cause is not known"), "{headline}");
 }

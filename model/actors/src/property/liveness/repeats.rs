@@ -1,8 +1,7 @@
 //! What a stuck cluster does for ever: the requests that it repeats, each with its answer.
 
-use std::collections::BTreeMap;
-
 use raftlab_common::format::enumerated;
+use raftlab_core::Map;
 use raftlab_core::{AppendResult, Body, ServerId};
 
 /// Number of times that an exchange must happen to count as repeated.
@@ -10,7 +9,7 @@ const REPEATS_MIN: u32 = 3;
 
 /// The exchanges since a run has last been seen to get nowhere.
 #[derive(Clone, Default, Hash)]
-pub(super) struct Repeats(BTreeMap<Exchange, Seen>);
+pub(super) struct Repeats(Map<Exchange, Seen>);
 
 /// A kind of request, and what its receiver does.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -47,17 +46,20 @@ impl Repeats {
             request: noun(request, false),
             reaction,
         };
-        let seen = self.0.entry(exchange).or_insert(Seen {
-            count: 0,
-            same: Some(request.clone()),
-        });
+        let seen = self.0.get_or_insert(
+            exchange,
+            Seen {
+                count: 0,
+                same: Some(request.clone()),
+            },
+        );
         seen.count += 1;
         seen.same.take_if(|same| same != request);
     }
 
     /// Returns a sentence for each repeated exchange. If a `pair` of servers is given, only those between the two count.
     pub fn sentences(&self, pair: Option<[ServerId; 2]>) -> Vec<String> {
-        let mut receivers: BTreeMap<_, Vec<String>> = BTreeMap::new();
+        let mut receivers: Map<_, Vec<String>> = Map::new();
         for (exchange, seen) in &self.0 {
             let Exchange { from, to, .. } = *exchange;
             let counts = pair.is_none_or(|pair| pair.contains(&from) && pair.contains(&to));
@@ -65,17 +67,19 @@ impl Repeats {
                 let same = seen.same.as_ref();
                 let request = same.map_or(exchange.request, |same| noun(same, true));
                 let key = (from, request, &exchange.reaction);
-                receivers.entry(key).or_default().push(to.to_string());
+                receivers
+                    .get_or_insert(key, Vec::new())
+                    .push(to.to_string());
             }
         }
 
         let mut sentences = Vec::new();
-        for ((from, request, reaction), receivers) in receivers {
+        for ((from, request, reaction), receivers) in &receivers {
             let who = match &receivers[..] {
                 [only] => only,
                 _ => "each",
             };
-            let to = enumerated(&receivers);
+            let to = enumerated(receivers);
             sentences.push(format!("{from} sends {to} {request}, and {who} {reaction}"));
         }
         match pair {

@@ -1,8 +1,7 @@
 //! What happens during a schedule, in words: the faults of each phase, the changes of roles, and a broken guarantee.
 
-use std::collections::BTreeMap;
-
 use raftlab_common::faults::Links;
+use raftlab_core::Map;
 use raftlab_core::{Apply, Driver, Raft, ReadId, Role, ServerId, Term};
 
 use super::repeats::Repeats;
@@ -17,7 +16,7 @@ pub(super) struct Timeline {
     /// Faults and load of the current phase.
     conditions: String,
     /// Position of the line for each server and kind of event in the current phase.
-    told: BTreeMap<(ServerId, &'static str), usize>,
+    told: Map<(ServerId, &'static str), usize>,
     /// Exchanges of messages since the run has come to rest.
     pub repeats: Repeats,
     /// Those of them that explain a failure, in words.
@@ -72,7 +71,7 @@ impl Timeline {
         if self.lines.is_empty() {
             self.push(at_us, "any messages still in flight are lost".into());
         }
-        self.told.clear();
+        self.told = Map::new();
         let conditions = conditions(phase, servers);
         if conditions != self.conditions {
             self.push(at_us, format!("from now on, {conditions}"));

@@ -71,6 +71,7 @@ mod host_bug;
 mod listed;
 pub mod main_properties;
 mod meters;
+mod open_reads;
 mod passed;
 mod property;
 mod server;

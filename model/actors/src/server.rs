@@ -12,6 +12,7 @@ use raftlab_core::{
 };
 
 use crate::host_bug::HostBug;
+use crate::open_reads::OpenReads;
 use crate::snapshot::{self, Received};
 use crate::spec::reads::unanswered;
 use crate::state_machine::StateMachine;
@@ -105,6 +106,8 @@ pub struct Ghosts {
     pub reads_answered: u32,
     /// First stale read.
     pub stale: Option<StaleRead>,
+    /// Reads whose clients wait for this server. A crash ends their wait.
+    pub open_reads: OpenReads,
 }
 
 /// Something that a state machine should not have been given.
@@ -377,6 +380,7 @@ impl Server {
         let shown = self.applied;
         let ghosts = self.ghosts_mut();
         ghosts.reads_answered += 1;
+        ghosts.open_reads.close(read.id);
         if shown < known {
             ghosts.stale.get_or_insert(StaleRead { known, shown });
         }

@@ -197,6 +197,7 @@ impl Ghosts {
             }),
             reads_answered: self.reads_answered,
             stale: self.stale,
+            open_reads: self.open_reads.clone(),
         }
     }
 }

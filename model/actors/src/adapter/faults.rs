@@ -8,6 +8,7 @@ use raftlab_core::{Body, Driver, Durable, Index, Time, Timer, Write};
 use super::host::Reaction;
 use crate::event::Fault;
 use crate::host_bug::HostBug;
+use crate::open_reads::OpenReads;
 use crate::property::{self, CoreStep};
 use crate::server::Group;
 use crate::snapshot::Received;
@@ -135,7 +136,9 @@ impl Reaction<'_> {
         // commitIndex is not on disk, so the server forgets which entries are committed. The ghost variables, the
         // history that only properties read, keep the term of a commit only for the entries that were ever applied.
         let ever_applied = server.ghosts.applied.len();
-        server.ghosts_mut().committed_in.truncate(ever_applied);
+        let ghosts = server.ghosts_mut();
+        ghosts.committed_in.truncate(ever_applied);
+        ghosts.open_reads = OpenReads::default();
 
         // Set up the leader-contact timer and the state machine before the first output of the new process is carried
         // out.

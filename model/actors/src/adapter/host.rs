@@ -13,6 +13,7 @@ use super::{ServerActor, StepOutput};
 use crate::bounds::Disk;
 use crate::event::{Event, Tick};
 use crate::host_bug::{self, HostBug};
+use crate::open_reads::OpenReads;
 use crate::passed::{Case, settings};
 use crate::property::{self, CoreStep};
 use crate::server::{Clock, Group, Server, StepViolation};
@@ -286,6 +287,7 @@ impl<'a> Reaction<'a> {
         // so it checks the step, and saves what is needed afterwards.
         let mut restarts_contact = false;
         let mut effects_for_bug = None;
+        let mut read = OpenReads::asked_in(&input);
         self.server
             .driver
             .step_observed(now, input, |raft, effects| {
@@ -306,9 +308,13 @@ impl<'a> Reaction<'a> {
                     }
                 }
                 restarts_contact = effects.restart.contains(&Timer::LeaderContact);
+                read = read.filter(|_| OpenReads::is_accepted(effects));
                 effects_for_bug = actor.bug().map(|bug| (bug, Box::new(effects.clone())));
             });
 
+        if let Some(id) = read {
+            self.server.ghosts_mut().open_reads.open(id);
+        }
         if restarts_contact {
             self.restart_contact();
         }
@@ -344,12 +350,11 @@ impl Reaction<'_> {
     pub(super) fn carry_out(&mut self) {
         loop {
             let inputs_before = self.inputs;
-            // Refused reads are ignored. Their clients would ask another server, which the model allows at any time.
             let Output {
                 messages,
                 batch,
                 apply,
-                refused: _,
+                refused,
                 chunks_to_send,
                 chunks_to_store,
             } = self.server.driver.output();
@@ -358,6 +363,11 @@ impl Reaction<'_> {
             let chunks = chunks_to_send.iter().map(|chunk| snapshot::read(id, chunk));
             self.send(messages.into_iter().chain(chunks));
             self.apply(apply);
+
+            // The client of a refused read would ask another server, which the model allows at any time.
+            for id in refused {
+                self.server.ghosts_mut().open_reads.close(id);
+            }
 
             self.server.writing = self.server.writing.take().or(batch);
             self.server.received.add(chunks_to_store);

@@ -31,7 +31,7 @@ pub const SERVES: Property = Property {
     class: Class::Progress,
     section: "§2, §5.6",
     statement: "once all faults stop, a leader commits a new write and answers a read, its configuration is committed and can be changed, \
-                and each member catches up",
+                each member catches up, and each read that a server has accepted is answered or refused",
     witness: Some(LEADER_ELECTED),
     // It names no server, so other names only give another fair schedule.
     tolerates: Tolerates {

@@ -14,8 +14,15 @@ const READ: ReadId = ReadId(u64::MAX);
 /// A server that no world has.
 const NEWCOMER: ServerId = ServerId(10);
 
-/// A server, with the last index that it has applied.
-pub(super) type Member<'a> = (&'a Raft, Index);
+/// A server, as its clients see it.
+#[derive(Clone, Copy)]
+pub(super) struct Member<'a> {
+    pub raft: &'a Raft,
+    /// Last index that it has applied.
+    pub applied: Index,
+    /// True if it has accepted a read, and has neither answered nor refused it.
+    pub has_open_read: bool,
+}
 
 /// A client that waits for the leader of the highest term. With each new one, it begins again.
 #[derive(Clone, Hash)]
@@ -131,12 +138,20 @@ impl Client {
     }
 
     fn leader_of<'a>(&self, servers: &[Member<'a>]) -> Option<&'a Raft> {
-        let cores = servers.iter().map(|(raft, _)| *raft);
+        let cores = servers.iter().map(|member| member.raft);
         leader(cores.filter(|raft| !self.faults.is_stopped(raft.id().0)))
     }
 
     fn is_served(&self, leader: &Raft, servers: &[Member]) -> bool {
-        self.unfinished(leader).is_none() && self.lagging(leader, servers).is_none()
+        self.unfinished(leader).is_none()
+            && self.lagging(leader, servers).is_none()
+            && self.with_open_read(servers).is_none()
+    }
+
+    /// Returns a server whose client still waits for a read. Under lasting faults, that server may be cut off for ever.
+    fn with_open_read(&self, servers: &[Member]) -> Option<ServerId> {
+        let member = servers.iter().find(|member| member.has_open_read)?;
+        (self.faults == Faults::NONE).then(|| member.raft.id())
     }
 
     /// Returns what the `leader` has yet to do, if anything.
@@ -157,14 +172,17 @@ impl Client {
 
     /// Returns a member that is behind its `leader`, although its disk works, and the two are linked.
     fn lagging<'a>(&self, leader: &Raft, servers: &[Member<'a>]) -> Option<Member<'a>> {
-        servers.iter().copied().find(|(raft, applied)| {
-            let id = raft.id();
-            let lags = raft.log().last() != leader.log().last()
-                || raft.commit().min(*applied) < leader.commit();
-            lags && leader.membership().standing(id) > Standing::NonMember
-                && self.faults.works(id.0)
-                && self.faults.are_linked(id.0, leader.id().0)
-        })
+        servers
+            .iter()
+            .copied()
+            .find(|Member { raft, applied, .. }| {
+                let id = raft.id();
+                let lags = raft.log().last() != leader.log().last()
+                    || raft.commit().min(*applied) < leader.commit();
+                lags && leader.membership().standing(id) > Standing::NonMember
+                    && self.faults.works(id.0)
+                    && self.faults.are_linked(id.0, leader.id().0)
+            })
     }
 
     /// Says why the client still waits. If a single follower is stuck, also returns its leader and that follower.
@@ -177,11 +195,22 @@ impl Client {
             return of_cluster("no leader is elected");
         };
         let id = leader.id();
-        let Some((follower, applied)) = self.lagging(leader, servers) else {
-            let unfinished = self.unfinished(leader).unwrap_or("does not serve");
-            return of_cluster(&format!("{id} leads, but {unfinished}"));
+        let Some(lagging) = self.lagging(leader, servers) else {
+            return match (self.unfinished(leader), self.with_open_read(servers)) {
+                (None, Some(server)) => {
+                    let why = format!(
+                        "a read is stuck: {server} has accepted it, but neither answers nor refuses it, although the cluster serves"
+                    );
+                    (why, None)
+                }
+                (unfinished, _) => {
+                    let unfinished = unfinished.unwrap_or("does not serve");
+                    of_cluster(&format!("{id} leads, but {unfinished}"))
+                }
+            };
         };
 
+        let (follower, applied) = (lagging.raft, lagging.applied);
         let stuck = follower.id();
         let (end, commit) = (leader.log().last(), leader.commit());
         let lag = if follower.log().last() != end {

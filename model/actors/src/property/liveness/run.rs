@@ -21,6 +21,7 @@ use super::{
     ELECTION, FIRST_PROPOSAL, HEARTBEAT, Length, PATIENCE, PROPOSAL, Phase, Request, Timeouts,
     WATCH,
 };
+use crate::open_reads::OpenReads;
 use crate::passed::{Case, settings};
 use crate::property::{BrokenGuarantee, CheckResult};
 use crate::server::Server;
@@ -73,6 +74,7 @@ struct Host {
     received: Received,
     /// Last index that the state machine has applied.
     applied: Index,
+    open_reads: OpenReads,
     /// Inputs that follow from earlier outputs.
     inputs: VecDeque<Input>,
     /// Retry timers that have fired in this phase, if it allows each of them only once.
@@ -104,11 +106,20 @@ impl Host {
             writing: server.writing.clone(),
             received: server.received.clone(),
             applied: server.applied,
+            open_reads: server.ghosts.open_reads.clone(),
             inputs: compaction.into_iter().collect(),
             retried: Vec::new(),
             stopwatch: first
                 .checks_timers
                 .then(|| Stopwatch::start(timing(ELECTION), now, raft)),
+        }
+    }
+
+    fn as_member(&self) -> Member<'_> {
+        Member {
+            raft: self.driver.raft(),
+            applied: self.applied,
+            has_open_read: !self.open_reads.is_empty(),
         }
     }
 
@@ -216,8 +227,7 @@ impl Run {
     }
 
     fn members(hosts: &[Host]) -> SmallVec<Member<'_>, 5> {
-        let members = hosts.iter().map(|host| (host.driver.raft(), host.applied));
-        members.collect()
+        hosts.iter().map(Host::as_member).collect()
     }
 
     /// Runs a phase whose end does not matter. Stops at a moment from which another run has come through it.
@@ -521,6 +531,7 @@ impl Run {
                 writing,
                 received,
                 applied,
+                open_reads,
                 inputs,
                 ..
             } = &mut self.hosts[position];
@@ -530,7 +541,7 @@ impl Run {
                 apply,
                 chunks_to_send,
                 chunks_to_store,
-                ..
+                refused,
             } = driver.output();
             let raft = driver.raft();
             let id = raft.id();
@@ -558,6 +569,9 @@ impl Run {
             while let Some(report) = received.store() {
                 inputs.push_back(report);
             }
+            for id in refused {
+                open_reads.close(id);
+            }
             for work in apply {
                 match &work {
                     Apply::Entry(entry) => *applied = entry.id.index,
@@ -565,7 +579,7 @@ impl Run {
                     Apply::TakeSnapshot(through) => {
                         inputs.push_back(snapshot::take(raft, *through));
                     }
-                    Apply::Read(_) => {}
+                    Apply::Read(read) => open_reads.close(read.id),
                 }
                 if let Some(client) = &mut self.client {
                     client.note(id, &work);
@@ -582,13 +596,20 @@ impl Run {
     fn step(&mut self, position: usize, input: Input) {
         let now = Time(self.now);
         let Host {
-            driver, stopwatch, ..
+            driver,
+            stopwatch,
+            open_reads,
+            ..
         } = &mut self.hosts[position];
         let before = self.timeline.is_some().then(|| driver.raft().clone());
-        if let (Some(timeline), Input::Read(read)) = (&mut self.timeline, &input) {
-            timeline.note_read(driver.raft().id(), *read);
+        let read = OpenReads::asked_in(&input);
+        if let (Some(timeline), Some(read)) = (&mut self.timeline, read) {
+            timeline.note_read(driver.raft().id(), read);
         }
         driver.step_observed(now, input, |raft, effects| {
+            if let Some(id) = read.filter(|_| OpenReads::is_accepted(effects)) {
+                open_reads.open(id);
+            }
             if let Some(stopwatch) = stopwatch {
                 stopwatch.note_step(now, raft, &effects.restart);
             }

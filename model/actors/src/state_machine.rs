@@ -66,7 +66,7 @@ impl StateMachine {
     }
 
     /// Returns the state machine of a snapshot that covers these entries. It has sent no responses: the clients got
-    /// their responses from another process.
+    /// their responses from another process. Its table of sessions is saved and loaded, as that of a real server is.
     pub(crate) fn restored(mut self, applied: &[Entry], bug: Option<HostBug>) -> StateMachine {
         for entry in applied {
             self.apply(entry, bug);
@@ -74,8 +74,11 @@ impl StateMachine {
         if bug == Some(HostBug::SnapshotWithoutSessions) {
             return self.effects_alone();
         }
+
+        let saved = postcard::to_vec(&self.sessions).expect("the session table can be saved");
         StateMachine {
             answered: Vec::new(),
+            sessions: postcard::from_bytes(&saved).expect("a saved session table can be loaded"),
             ..self
         }
     }

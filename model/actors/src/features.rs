@@ -12,7 +12,7 @@ use raftlab_core::{Body, Role};
 
 use self::Evidence::{Reached, Taken};
 pub use self::events::MixEvent;
-pub use self::variants::Variant;
+pub use self::variants::{SHORTEST_LEASE, Variant};
 use crate::bounds::{Bounds, Disk, NetworkKind};
 use crate::event::{Event, Fault, Reconfiguration, Tick};
 use crate::meters::Kind;
@@ -34,7 +34,7 @@ pub(crate) struct Feature {
     draws: &'static [Draw],
     /// The forms in which a suite lets it meet each other feature.
     variants: &'static [Variant],
-    /// The event by which it takes part in the mixes. `None` for a setting, or for what only follows from other events.
+    /// The event by which it takes part in the mixes and the series. `None` for a setting, or for what only follows from other events.
     event: Option<&'static MixEvent>,
 }
 
@@ -323,6 +323,12 @@ pub static VARIANTS: LazyLock<Vec<&Variant>> = LazyLock::new(|| {
     };
     (0..variants().count()).map(ranked).collect()
 });
+
+/// Returns the draws of the features that a world allows.
+pub fn draws_of(bounds: &Bounds) -> Vec<&'static Draw> {
+    let allowed = FEATURES.iter().filter(|row| (row.is_allowed)(bounds));
+    allowed.flat_map(|row| row.draws).collect()
+}
 
 /// Returns the events of all features, in the order of the table.
 pub fn mix_events() -> impl Iterator<Item = &'static MixEvent> {

@@ -9,7 +9,7 @@ use raftlab_core::Index;
 use raftlab_one_server::SHIPPED_FEATURES;
 use raftlab_search::{Method, search};
 use raftlab_suites::catalogue::{
-    DEFAULT, Place, SERVER_DEFAULTS, SUITES, Scope, Suite, Tier, mixes, named, replaced,
+    DEFAULT, Place, SERVER_DEFAULTS, SUITES, Scope, Suite, Tier, mixes, named, replaced, series,
 };
 use raftlab_suites::main_checks::MAIN_CHECKS;
 use raftlab_suites::samples::SAMPLES;
@@ -26,9 +26,9 @@ fn bounds_are_valid_and_in_standard_form() {
                 scope.bounds
             );
             assert_eq!(scope.setup().added.len(), scope.liveness.len());
-            // A mix of heartbeats and retries changes nothing that a witness could see.
+            // Heartbeats and retries change nothing that a witness could see.
             assert!(
-                !scope.witnesses.is_empty() || suite.name == mixes::NAME,
+                !scope.witnesses.is_empty() || [mixes::NAME, series::NAME].contains(&suite.name),
                 "{}: {} has no witness",
                 suite.name,
                 scope.bounds

@@ -23,7 +23,7 @@ pub struct Variant {
 }
 
 /// A lease of one tick. It is just safe if clocks differ by at most one tick.
-const LEASE: Lease = Lease {
+pub const SHORTEST_LEASE: Lease = Lease {
     promise: Span(3),
     drift: Span(2),
 };
@@ -126,7 +126,7 @@ pub(super) const LEASE_READS: Variant = Variant {
     rank: 9,
     add: |bounds| {
         bounds.max_reads = 1;
-        bounds.features.reads = ReadMode::Lease(LEASE);
+        bounds.features.reads = ReadMode::Lease(SHORTEST_LEASE);
 
         // Nobody votes for another leader before its promise to the old one has ended, after three ticks.
         bounds.max_ticks = 3;

@@ -12,7 +12,7 @@ use raftlab_actors::features::{MixEvent, mix_events};
 use raftlab_actors::{Bounds, Witness};
 
 use super::liveness::SERVES;
-use super::{Scope, Suite, Tier};
+use super::{Place, Scope, Suite, Tier};
 
 /// Name of the check.
 pub const NAME: &str = "mixes";
@@ -62,6 +62,18 @@ pub(super) fn suite(others: &[Suite]) -> Suite {
         quick: worlds(Tier::Quick),
         deep: worlds(Tier::Deep),
     }
+}
+
+/// Returns the cheapest mixes of the deep tier that the quick one lacks. They have four events, and in all of them the
+/// leader and the members stay.
+pub fn cheapest_of_deep_tier() -> impl Iterator<Item = Place> {
+    let is_cheap = |place: &Place| {
+        let bounds = place.scope().bounds();
+        let is_new = place.number > place.suite.quick.len() && bounds.servers == 3;
+        is_new && bounds.max_term == 1 && bounds.max_config_changes == 0
+    };
+    let mixes = Place::all(Tier::Deep).filter(|place| place.suite.name == NAME);
+    mixes.filter(is_cheap)
 }
 
 /// Returns every way to choose this `count` of `events`, with repetitions and without regard to their order.

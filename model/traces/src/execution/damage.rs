@@ -4,7 +4,8 @@ use std::fmt;
 
 use raftlab_actors::main_properties::ELECTION_SAFETY;
 use raftlab_actors::{Event, Server, State, Tick};
-use raftlab_core::{Entry, LeaseState, Payload, ServerId};
+use raftlab_common::panics::catch_panic;
+use raftlab_core::{Body, Entry, Input, LeaseState, Message, Payload, ServerId, Term, Time};
 
 use super::Execution;
 
@@ -128,7 +129,7 @@ pub(super) fn remarks(was: &Server, event: &Event, after: &State) -> Vec<String>
             end.0
         ));
     }
-    if is.clock.due > was.clock.due && is.raft().config().lease().is_some() {
+    if is.clock.due > was.clock.due && is.raft().config().lease().is_some() && !would_vote(is) {
         remarks.push(format!(
             "{id} promises not to vote until its clock reads {}",
             is.clock.due
@@ -140,6 +141,25 @@ pub(super) fn remarks(was: &Server, event: &Event, after: &State) -> Vec<String>
         remarks.push(format!("the clocks read {}", readings.join(", ")));
     }
     remarks
+}
+
+/// Returns whether a copy of a server grants its vote to a peer that has the same log, and campaigns in the next term.
+fn would_vote(server: &Server) -> bool {
+    let mut raft = server.raft().clone();
+    let Some(from) = raft.peers().next() else {
+        return false;
+    };
+    let message = Message {
+        term: Term(raft.term().0.saturating_add(1)),
+        body: Body::RequestVote {
+            last: raft.log().last(),
+            transfer: false,
+        },
+    };
+
+    let now = Time(server.clock.now.into());
+    let ask = || drop(raft.step(now, Input::Receive { from, message }));
+    catch_panic(ask).is_ok() && raft.term() > server.raft().term() && raft.voted_for() == Some(from)
 }
 
 impl fmt::Display for Damage {

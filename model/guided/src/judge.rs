@@ -69,6 +69,8 @@ pub(crate) struct Judge {
     pub strict_actors: Vec<ServerActor>,
     /// Work of checking one step against these invariants.
     invariants_work: Work,
+    /// The mistakes that count as clues.
+    suspected: Mistakes,
     allowed: Allowed,
     of_one: Vec<Watched>,
     of_pair: Vec<Watched>,
@@ -103,6 +105,7 @@ impl Judge {
     /// Returns the judge that also checks the internal invariants among the `suspected` mistakes, as clues.
     pub fn with_clues(setup: &Setup, suspected: Mistakes) -> Judge {
         let mut judge = Judge::new(setup);
+        judge.suspected = suspected;
 
         // A question is about a core that is taken to be correct, unless a rule is disabled.
         if judge.question.is_some() && setup.weakening.is_none() {
@@ -178,7 +181,10 @@ impl Judge {
             let Some(broken) = &after.as_deref().unwrap_or(server).violation else {
                 return (after, output, mistakes);
             };
-            mistakes = Mistakes::of(broken.property, broken.obligation);
+            let made = Mistakes::of(broken.property, broken.obligation);
+            if self.suspected.contains(made) {
+                mistakes = made;
+            }
         }
 
         let (after, output) = react(actor);
@@ -354,6 +360,40 @@ impl Mistakes {
 
     pub fn is_empty(self) -> bool {
         self == Mistakes::default()
+    }
+
+    /// Returns the same invariants, with all obligations. One invariant stands for these, and checks them at once.
+    pub fn with_all_obligations(self) -> Mistakes {
+        Mistakes {
+            obligations: u128::MAX,
+            ..self
+        }
+    }
+
+    /// Returns each invariant and each obligation of the set on its own.
+    pub fn singles(self) -> Vec<Mistakes> {
+        let invariants = Property::all().filter(|invariant| invariant.name != PROOF_OBLIGATIONS);
+        let invariants = invariants.map(|invariant| Mistakes::of(invariant.name, None));
+        let obligations = OBLIGATIONS
+            .iter()
+            .map(|obligation| Mistakes::of("", Some(obligation.name)));
+        invariants
+            .chain(obligations)
+            .filter(|single| self.contains(*single))
+            .collect()
+    }
+
+    /// Returns what a judge must suspect in order to notice this single mistake, and few others.
+    pub fn as_suspected(mut self) -> Mistakes {
+        if self.obligations == 0 {
+            return self.with_all_obligations();
+        }
+        self |= Mistakes::of(PROOF_OBLIGATIONS, None);
+        self
+    }
+
+    pub fn contains(self, other: Mistakes) -> bool {
+        other.invariants & !self.invariants == 0 && other.obligations & !self.obligations == 0
     }
 
     fn has(self, invariant: &Property) -> bool {

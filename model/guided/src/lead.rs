@@ -7,7 +7,7 @@ use raftlab_search::failed;
 use crate::cluster::{Cluster, Position};
 use crate::judge::{Clue, Judge, Mistakes};
 use crate::story::{Story, replay, shortened};
-use crate::{Found, Guided, Work};
+use crate::{Found, Guided, Precedent, Work};
 
 /// A clue, with a short execution that reaches it, and the bounds that this execution needs.
 pub(crate) struct Lead {
@@ -62,6 +62,27 @@ impl Lead {
         (lead, work)
     }
 
+    /// Returns the lead of a `precedent`. If its steps show a clue, the world has only what that needs.
+    pub fn of_precedent(precedent: &Precedent, guided: &Guided) -> Lead {
+        let story = Story::of_actions(&precedent.actions);
+        let mut cluster = guided.cluster(precedent.bounds.clone(), Mistakes::ALL);
+        let path = story.path_in(&mut cluster);
+        let has_clue = |position: &Position| position.clue.strength() > 0;
+
+        let start = cluster.start();
+        match start.and_then(|start| replay(&mut cluster, &start, &path, &has_clue)) {
+            Some(end) => Lead::new(&end, &mut cluster, guided, Mistakes::ALL).0,
+            None => Lead {
+                clue: Clue::default(),
+                bounds: Bounds {
+                    max_timeouts: None,
+                    ..precedent.bounds.clone()
+                },
+                story,
+            },
+        }
+    }
+
     /// Returns the lead's mistake as the violation of an internal invariant. Fails if a replay does not show one.
     pub fn violation(&self, guided: &Guided) -> Result<Found, Failure> {
         let setup = Setup {
@@ -80,6 +101,15 @@ impl Lead {
             bounds: self.bounds.clone(),
             violation: cluster.confirm(&path, property)?,
         })
+    }
+
+    /// Returns the lead's execution as an opening for a visit to the world with these `bounds`.
+    pub fn opening_in(&self, bounds: &Bounds) -> Story {
+        if bounds.disk == self.bounds.disk {
+            self.story.clone()
+        } else {
+            self.story.with_writes()
+        }
     }
 
     pub fn key(&self) -> LeadKey {

@@ -7,7 +7,8 @@
 //! 2012). Within a world, keep the states that show something new, and go on from those that were rarely tried
 //! (Go-Explore: Ecoffet et al., 2021). Prefer the states with a *clue*: an internal invariant was broken on the way there,
 //! or parts of a question are true. The smallest world that shows a clue becomes a *lead*, from which later worlds are
-//! derived. Some of these are searched breadth first.
+//! derived. Some of these are searched breadth first. The violation that has led to the search, its *precedent*, is a
+//! lead from the start.
 //!
 //! **Rule.** The search knows the guarantees, and the events of the model. It does not know the design: who takes a
 //! request, how large a quorum is, or which fields and messages there are. It learns these from the steps that it takes.
@@ -55,6 +56,7 @@ mod worlds;
 use std::sync::{Arc, Mutex, mpsc};
 use std::time::{Duration, Instant};
 
+use raftlab_actors::witness::READ_AFTER_WRITE;
 use raftlab_actors::{
     Action, Allowed, Bounds, FeaturePairs, MessageKinds, Property, Setup, Violation, Weakening,
     Witness,
@@ -105,6 +107,8 @@ pub struct Guided {
     /// World whose breadth-first search is the first visit. If it is too large for that, it gets half of the random
     /// visits, until half of the budget is spent.
     pub first_world: Option<Bounds>,
+    /// Execution that has broken something else. Early visits often go on from it, in worlds that have its features.
+    pub precedent: Option<Precedent>,
     /// Steps with which every execution begins. Only a question that skips them may have these.
     pub prefix: Option<Vec<Action>>,
     /// Work after which the search has done its duty.
@@ -113,6 +117,15 @@ pub struct Guided {
     pub aim: Aim,
     /// Seed, threads and cancellation.
     pub method: Method,
+}
+
+/// The violation that has led to a search for the damage.
+#[derive(Clone, Debug)]
+pub struct Precedent {
+    /// A world that has all its features.
+    pub bounds: Bounds,
+    /// Its steps in that world. There are none if no cluster has shown it.
+    pub actions: Vec<Action>,
 }
 
 /// What a guided search is for. That decides when it ends without a violation, and what it prefers.
@@ -220,6 +233,7 @@ impl Guided {
             situations: Vec::new(),
             given: Arc::new(AnyWorld),
             first_world: None,
+            precedent: None,
             prefix: None,
             budget: DEFAULT_BUDGET,
             aim: Aim::Violation,
@@ -331,6 +345,12 @@ impl Guided {
     /// Returns whether a stuck cluster ends the search. One for certain safety properties goes on: they matter more.
     fn ends_when_stuck(&self) -> bool {
         self.probing.is_goal || self.focus.is_empty()
+    }
+
+    /// Returns whether the search is about a property that only a read after a write can violate.
+    fn looks_for_stale_reads(&self) -> bool {
+        let mut witnesses = self.focus.iter().filter_map(|property| property.witness);
+        !self.probing.is_goal && witnesses.any(|witness| witness.name == READ_AFTER_WRITE.name)
     }
 
     fn has_done_its_duty(&self, covered: &Covered) -> bool {

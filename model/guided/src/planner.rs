@@ -57,6 +57,10 @@ pub(crate) struct Planner<'a> {
     probing: Probing,
     /// The simplest lead for each clue and each number of servers.
     leads: Vec<Lead>,
+    /// The lead of [`Guided::precedent`].
+    precedent: Option<Lead>,
+    /// Work that the visits to its worlds may take.
+    precedent_work: Work,
     /// Position in `leads` by the key of the lead.
     lead_of_clue: Map<LeadKey, usize>,
     /// All mistakes that were seen so far.
@@ -73,6 +77,8 @@ pub(crate) struct Planner<'a> {
 
 impl<'a> Planner<'a> {
     pub fn new(guided: &'a Guided) -> Planner<'a> {
+        let precedent = guided.precedent.as_ref();
+        let precedent = precedent.map(|precedent| Lead::of_precedent(precedent, guided));
         Planner {
             guided,
             covered: Covered {
@@ -82,7 +88,9 @@ impl<'a> Planner<'a> {
             probing: guided.probing.clone(),
             leads: Vec::new(),
             lead_of_clue: Map::new(),
-            mistakes: Mistakes::default(),
+            mistakes: precedent.as_ref().map_or_default(|lead| lead.clue.mistakes),
+            precedent,
+            precedent_work: 0,
             searched: Set::new(),
             exhaustive_work: 0,
             visited_worlds: HashSet::default(),
@@ -95,7 +103,10 @@ impl<'a> Planner<'a> {
         let mut rng = Rng::for_walk(self.guided.method.seed, number);
         let (bounds, strategy) = match self.exhaustive_search(number, &mut rng) {
             Some((bounds, max_states)) => (bounds, Strategy::Exhaustive { max_states }),
-            None => self.random_search(number, &mut rng)?,
+            None => match self.search_beside_precedent(&mut rng) {
+                Some(planned) => planned,
+                None => self.random_search(number, &mut rng)?,
+            },
         };
         Ok(Visit {
             number,
@@ -229,6 +240,9 @@ impl<'a> Planner<'a> {
             if self.guided.probing.is_goal {
                 worlds::aim_at_progress(&mut drawn, rng);
             }
+            if self.guided.looks_for_stale_reads() {
+                worlds::aim_at_stale_reads(&mut drawn, rng);
+            }
             let first_world = self.unfinished_first_world().filter(|_| rng.one_in(2));
             if let Some(bounds) = first_world.cloned().or_else(|| self.completed(drawn))
                 && bounds.allowed_features().contains(steps.wanted)
@@ -236,7 +250,7 @@ impl<'a> Planner<'a> {
                 // Going on from the lead's execution saves finding it again. A fresh start may find a better one,
                 // but would seldom get as far in a sequence.
                 if let Some(lead) = lead.filter(|lead| lead.clue.stage() > 0 || !rng.one_in(4)) {
-                    steps.opening = lead.story.clone();
+                    steps.opening = lead.opening_in(&bounds);
                 }
                 if is_deep && steps.suspected != Mistakes::ALL {
                     steps.suspected = Mistakes::default();
@@ -247,6 +261,48 @@ impl<'a> Planner<'a> {
         Err(Failure::usage(
             "the random search draws no world with these bounds: give fewer of them",
         ))
+    }
+
+    /// Returns a short search of a small world with the features of the precedent or of a later mistake, if such a search is due.
+    ///
+    /// Damage that needs a second feature is soon found in the right world, so these visits try many. They get half of
+    /// the work until half of the budget is spent: the precedent may be harmless.
+    fn search_beside_precedent(&mut self, rng: &mut Rng) -> Option<(Bounds, Strategy)> {
+        let work = self.covered.work;
+        let is_due = 2 * self.precedent_work <= work && 2 * work < self.guided.budget;
+        let precedent = self.precedent.as_ref().filter(|_| is_due)?;
+        let suspect = self.suspect(rng).filter(|_| rng.one_in(2));
+        let lead = suspect.map_or(precedent, |(_, lead)| lead);
+
+        let mut drawn = worlds::beside(&lead.bounds, rng);
+        worlds::aim_at_stale_reads(&mut drawn, rng);
+        let bounds = self.completed(drawn)?;
+        let mut steps = self.random_steps(rng);
+
+        // A clue earns nothing here: with an intended deviation, every visit has one. For the same reason, some
+        // visits do not look for clues.
+        steps.work = 2 * steps.work_without_clue;
+        steps.work_without_clue = steps.work;
+        if let Some((mistake, _)) = suspect {
+            steps.suspected = mistake.as_suspected();
+            steps.opening = lead.opening_in(&bounds);
+        } else if rng.one_in(2) {
+            steps.opening = lead.opening_in(&bounds);
+        } else {
+            steps.suspected = Mistakes::default();
+        }
+        self.precedent_work += steps.work;
+        Some((bounds, Strategy::Random(steps)))
+    }
+
+    /// Draws one of the mistakes so far, with a lead that has it. Each is equally likely, so that the many deviations
+    /// of a new design do not crowd out its one bug.
+    fn suspect(&self, rng: &mut Rng) -> Option<(Mistakes, &Lead)> {
+        let singles = self.mistakes.singles();
+        let mistake = *singles.get(rng.below(singles.len().max(1)))?;
+        let has_it = |lead: &&Lead| lead.clue.mistakes.contains(mistake);
+        let leads: Vec<_> = self.leads.iter().filter(has_it).collect();
+        Some((mistake, leads.get(rng.below(leads.len().max(1)))?))
     }
 
     /// Returns the world that the user has described, until it is searched completely, or half of the budget is spent.
@@ -288,7 +344,7 @@ impl<'a> Planner<'a> {
             suspected: if checks_all {
                 Mistakes::ALL
             } else {
-                self.mistakes
+                self.mistakes.with_all_obligations()
             },
             wanted: self.missing_pair(rng),
             opening: Story::default(),
@@ -325,6 +381,9 @@ impl<'a> Planner<'a> {
 
     /// Returns a `drawn` world with the user's bounds, or `None` if the result makes no sense.
     fn completed(&self, mut drawn: Bounds) -> Option<Bounds> {
+        if self.guided.looks_for_stale_reads() && drawn.lease().is_some() {
+            drawn.max_reads = drawn.max_reads.max(1);
+        }
         // A host bug may show only after a fault of its own, such as a failed write.
         if let Some(Weakening::HostBug(_)) = self.guided.weakening {
             drawn.max_faults = 1;

@@ -111,6 +111,23 @@ impl Rounds {
         let group = self.group(origin, &preferred, is_partitioned);
         let pending = self.pending(position, origin, &sent);
         self.take_consequences(position, group, pending);
+        self.read_if_stale(position);
+    }
+
+    /// Sends a read to each server that would answer it alone, although it lacks a committed entry. The next random
+    /// steps would mostly end that moment.
+    fn read_if_stale(&mut self, position: &mut Position) {
+        let behind = self.cluster.overview(position).behind();
+        for at in behind {
+            if !self.cluster.local(position.servers[at]).traits.reads_alone {
+                continue;
+            }
+            for id in self.cluster.causes(position, at).iter() {
+                if position.violated.is_none() && self.cluster.event(*id).kind == Kind::Read {
+                    self.cluster.take(position, *id);
+                }
+            }
+        }
     }
 
     /// Lets the clocks tick in turn after that of `origin`, because none can get far ahead of the others. Half of the

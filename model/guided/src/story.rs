@@ -3,7 +3,7 @@
 //! Without an earlier step, terms and indexes may be lower, and with another feature, messages have other fields. The
 //! steps then differ, but can still tell the same story.
 
-use raftlab_actors::{Action, Event, Kind, actor_id, at};
+use raftlab_actors::{Action, Event, Kind, Tick, actor_id, at};
 use raftlab_common::sort::sort_short_by_key;
 
 use crate::cluster::{Addressed, Cluster, EventId, Few, Position};
@@ -37,6 +37,18 @@ impl Story {
     pub fn after(mut self, prefix: &Story) -> Story {
         self.0.drain(..prefix.len());
         self
+    }
+
+    /// Returns the story of a world with atomic disks for one with buffered disks: each step but the last is followed by
+    /// its writes, and by those that their confirmation causes.
+    pub fn with_writes(&self) -> Story {
+        let mut events = Vec::new();
+        for (at, event) in &self.0 {
+            let sync = (*at, Event::Tick(Tick::Sync));
+            events.extend([(*at, event.clone()), sync.clone(), sync]);
+        }
+        events.truncate(events.len().saturating_sub(2));
+        Story(events)
     }
 
     /// Returns the events as the `cluster` numbers them, without those at servers that it lacks.

@@ -33,7 +33,7 @@ pub(crate) struct Traits {
     pub disk_work: Option<Tick>,
     reads_answered: u32,
     /// True if the server would answer a read without asking another one.
-    reads_alone: bool,
+    pub reads_alone: bool,
     /// Hash of the log, of commitIndex and of the terms that the server has led, in which only the order of the terms counts.
     pub history: u64,
     /// Hash of that, and of the coarse shape.

@@ -1,9 +1,9 @@
 //! Draws worlds. A short visit gets many features, because most mistakes show as soon as their code runs. A long one
 //! often gets few, and five servers: its story has many steps, which other features would dilute.
 
-use raftlab_actors::features::DRAWS;
 use raftlab_actors::features::draws::{add_clocks, batching, commands, crashes, heartbeats, reads};
-use raftlab_actors::{Bounds, Kind};
+use raftlab_actors::features::{DRAWS, draws_of};
+use raftlab_actors::{Bounds, Disk, Kind};
 use raftlab_common::random::Rng;
 
 /// Returns an endless series of worlds as the search draws them.
@@ -20,13 +20,7 @@ pub(crate) fn fresh(rng: &mut Rng) -> Bounds {
         ..Bounds::default()
     };
 
-    // Commands and heartbeats are the daily work of every cluster, so many worlds have them besides their features.
-    for add in [commands, heartbeats] {
-        if rng.one_in(3) {
-            add(&mut bounds, rng);
-        }
-    }
-
+    add_daily_work(&mut bounds, rng);
     add_batching(&mut bounds, rng);
     // With fewer messages, a short visit has time for more features.
     let factor = match bounds.servers {
@@ -75,8 +69,41 @@ pub(crate) fn plain(count: usize, rng: &mut Rng) -> Bounds {
     bounds
 }
 
-/// Draws a world that has what a `lead` has needed, and room for more to happen.
+/// Draws a world that has what a `lead` has needed, and up to three further features.
 pub(crate) fn around(lead: &Bounds, rng: &mut Rng) -> Bounds {
+    let mut bounds = near(lead, rng);
+    let count = rng.one_of(&[0, 0, 1, 1, 1, 2, 2, 3]);
+    add_features(&mut bounds, count, rng);
+    bounds
+}
+
+/// Draws a small world that has what a `lead` has needed, and one more feature. Each is equally likely, except that
+/// the settings of the lead's own features are preferred.
+pub(crate) fn beside(lead: &Bounds, rng: &mut Rng) -> Bounds {
+    let mut bounds = near(lead, rng);
+    if bounds.servers > 3 && !rng.one_in(4) {
+        bounds.servers = 3;
+        bounds.initial_voters = bounds.initial_voters.map(|_| 2);
+    }
+    bounds.max_term = bounds.max_term.min(lead.max_term + 2);
+    add_daily_work(&mut bounds, rng);
+    // A mistake in the order of effects does harm only while a disk is behind.
+    if rng.one_in(4) {
+        bounds.disk = Disk::Buffered;
+    }
+
+    let own = draws_of(lead);
+    let draws = if !own.is_empty() && rng.one_in(3) {
+        &own
+    } else {
+        &*DRAWS
+    };
+    (rng.one_of(draws).add)(&mut bounds, rng);
+    bounds
+}
+
+/// Draws a world that has what a `lead` has needed, and room for more of that to happen.
+fn near(lead: &Bounds, rng: &mut Rng) -> Bounds {
     let mut bounds = lead.clone();
 
     // A mistake often needs fewer servers than its damage does.
@@ -98,9 +125,18 @@ pub(crate) fn around(lead: &Bounds, rng: &mut Rng) -> Bounds {
     }
 
     add_revealing_features(&mut bounds, rng);
-    let count = rng.one_of(&[0, 0, 1, 1, 1, 2, 2, 3]);
-    add_features(&mut bounds, count, rng);
     bounds
+}
+
+/// Gives a world with leases all that a stale read takes: a majority without the leader, the time in which a promise
+/// ends, and so many reads that random steps do not spend them before.
+pub(crate) fn aim_at_stale_reads(bounds: &mut Bounds, rng: &mut Rng) {
+    let Some(lease) = bounds.lease() else { return };
+    let promise = u32::try_from(lease.promise.0).unwrap_or(u32::MAX);
+    bounds.servers = bounds.servers.max(3);
+    bounds.max_ticks = bounds.max_ticks.max(promise * rng.one_of(&[1, 2]));
+    bounds.max_skew = u32::try_from(lease.drift.0 / 2).unwrap_or(0);
+    bounds.max_reads = bounds.max_reads.max(6);
 }
 
 /// Changes a world for the search for a stuck cluster. Only pre-vote and check-quorum together withstand lasting faults.
@@ -150,6 +186,15 @@ fn servers(rng: &mut Rng) -> usize {
 
 fn terms(rng: &mut Rng) -> u64 {
     rng.one_of(&[2, 3, 3, 4, 4, 5, 6])
+}
+
+/// Commands and heartbeats are the daily work of every cluster, so many worlds have them besides their features.
+fn add_daily_work(bounds: &mut Bounds, rng: &mut Rng) {
+    for add in [commands, heartbeats] {
+        if rng.one_in(3) {
+            add(bounds, rng);
+        }
+    }
 }
 
 /// Real servers always send several entries in a message, so half of the worlds do.

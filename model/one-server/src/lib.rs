@@ -25,7 +25,7 @@ use std::fmt;
 use std::hash::Hash;
 use std::time::{Duration, Instant};
 
-use raftlab_actors::{Allowed, Case, Class, LongLogs, MessageKinds, Property};
+use raftlab_actors::{Allowed, Bounds, Case, Class, LongLogs, MessageKinds, Property};
 use raftlab_common::Verdict;
 use raftlab_core::{Features, Lease, Limits, ReadMode, Rule, ServerId, Span};
 use serde::Serialize;
@@ -238,6 +238,15 @@ impl ServerResult {
             )
         };
         self.broken().iter().min_by_key(rank)
+    }
+
+    /// Returns a small cluster with the features that the violation has used, if there is one.
+    pub fn world(&self) -> Option<Bounds> {
+        match (&self.ending, self.check) {
+            (Ending::Steps(violation), _) => Some(violation.world()),
+            (Ending::Case(_), ServerCheck::Sessions) => sessions::WORLD.parse().ok(),
+            _ => None,
+        }
     }
 
     /// Returns the verdict.

@@ -19,6 +19,10 @@ use super::{Broken, CaseViolation, Ending, FAR, MustStop, survives_saving};
 const EXACTLY_ONCE: &str = "exactly once";
 const MATCHES_LOG: &str = "state machines match their logs";
 
+/// A cluster in which all can happen to a table that happens here: commands are repeated, and it is saved and loaded.
+pub(super) const WORLD: &str =
+    "1 server · terms <= 2 · commands <= 2 · resends <= 1 · compactions <= 1 · crashes <= 1";
+
 /// Maximum number of shorter walks that are tried after a violation.
 const SHRINK_ATTEMPTS_MAX: u32 = 400;
 

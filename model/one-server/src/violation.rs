@@ -2,18 +2,19 @@
 
 use std::collections::BTreeMap;
 
-use raftlab_actors::{self as model, FEATURES, Fault, NO_PANIC};
+use raftlab_actors::features::SHORTEST_LEASE;
+use raftlab_actors::{self as model, Bounds, FEATURES, Fault, Kind, NO_PANIC, action};
 use raftlab_common::format::{counted, grouped};
 use raftlab_core::{
-    Apply, Change, Command, Effects, Features, Input, Limits, Message, Output, ReadMode, ServerId,
-    Write,
+    Apply, Change, Command, Effects, Features, Input, Lease, Limits, Message, Output, ReadMode,
+    ServerId, Span, Write,
 };
 use raftlab_traces::explain::{Weight, describe, explain};
 use raftlab_traces::stream::{Origin, fields, informative, members, recent_state};
 use raftlab_viewer::stream::{self, EntryKind, Meaning, ServerState, Stream};
 
 use super::host::Host;
-use super::{Broken, Event, FAR, ME};
+use super::{Broken, Event, FAR, LEASES, ME};
 
 /// Maximum number of messages and other effects that one step lists.
 const EFFECTS_MAX: usize = 6;
@@ -77,6 +78,39 @@ impl StepsViolation {
         index
             .checked_sub(1)
             .map_or(&self.start, |previous| &self.steps[previous].1)
+    }
+
+    /// Returns a cluster with the server's features, in which each kind of its events can happen.
+    pub(super) fn world(&self) -> Bounds {
+        let raft = self.end().raft();
+        let log = raft.log();
+        let has = |is_used: bool| u32::from(is_used);
+        let mut bounds = Bounds {
+            max_term: 2,
+            max_proposals: 1,
+            max_config_changes: has(log.changes().next().is_some()),
+            max_compactions: has(raft.snapshot().is_some() || raft.incoming().is_some()),
+            features: self.start.raft().config().features(),
+            ..Bounds::default()
+        };
+        bounds.features.reads = in_ticks(bounds.features.reads);
+
+        for (event, _) in &self.steps {
+            let kind = match event {
+                Event::Input(Input::Reconfigure(_)) => Kind::Change,
+                Event::Input(input) => Kind::of(&action(ME, &input.into())),
+                Event::Crash { .. } => Kind::Crash,
+                Event::RestartWith(features) => {
+                    bounds.restart_reads = Some(in_ticks(features.reads));
+                    Kind::Crash
+                }
+                _ => continue,
+            };
+            if let Some(limit) = bounds.limit_mut(kind) {
+                *limit = (*limit).max(1);
+            }
+        }
+        bounds
     }
 
     /// Describes how the server starts, in a sentence.
@@ -156,6 +190,18 @@ impl StepsViolation {
             ..stream::Event::default()
         }
     }
+}
+
+/// Returns a way to read for a cluster, whose clocks count a few ticks. A longer lease stays the longer one.
+fn in_ticks(reads: ReadMode) -> ReadMode {
+    let ReadMode::Lease(lease) = reads else {
+        return reads;
+    };
+    let extra = u64::from(lease.promise > LEASES[1].promise);
+    ReadMode::Lease(Lease {
+        promise: Span(SHORTEST_LEASE.promise.0 + extra),
+        ..SHORTEST_LEASE
+    })
 }
 
 fn state(host: &Host) -> BTreeMap<String, ServerState> {

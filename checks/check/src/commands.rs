@@ -3,16 +3,19 @@
 
 mod ask;
 mod checkpoint;
+mod conclusion;
 mod context;
 mod damage;
 mod explore;
 mod interrupts;
 mod list;
 mod logs;
+mod offer;
 mod one_server;
 mod prove;
 mod replay;
 mod run;
+mod show;
 mod weaken;
 
 use clap::CommandFactory;

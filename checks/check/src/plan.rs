@@ -8,11 +8,14 @@
 //! | `run.rs`, `weaken.rs`, `random.rs` | the jobs of `check` and `check run`, of `check weaken`, and the guided searches |
 //! | `worlds.rs`, `bounds.rs`, `start.rs` | the worlds: from a name, with the given bounds, or after a saved trace |
 //! | `method.rs` | engine, threads, reductions and limits |
+//! | `turns.rs` | the order of the jobs on a changed core |
+//! | `follow_up.rs` | what follows a result |
 //! | `allowances.rs` | what follows from `--allow`, and the request that allows what was broken |
 //! | `hints.rs` | the requests that are suggested after a result |
 
 mod allowances;
 mod bounds;
+mod follow_up;
 mod hints;
 mod jobs;
 mod method;
@@ -20,9 +23,11 @@ mod planner;
 mod random;
 mod run;
 mod start;
+mod turns;
 mod weaken;
 mod worlds;
 
+pub use self::follow_up::{FollowUp, Gravity, Stage, Standing};
 pub use self::hints::Hint;
 pub use self::jobs::{GuidedJob, Job, Plan, Trial, World, WorldJob};
 pub(crate) use self::worlds::{can_show, disable, is_same_search};

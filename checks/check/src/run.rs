@@ -8,5 +8,5 @@ mod runner;
 
 pub use self::events::{Activity, Event};
 pub use self::outcomes::{GuidedResult, MainResult, TrialResult, WorldResult};
-pub use self::results::{Results, overall};
+pub use self::results::{Deviation, Results, overall};
 pub use self::runner::run;

@@ -7,6 +7,7 @@ mod command;
 mod damage;
 mod explorer;
 mod files;
+mod follow_up;
 mod options;
 mod plan;
 mod progress;

@@ -237,7 +237,7 @@ fn only_unchanged_suites_get_the_jobs_that_belong_to_no_world() {
 #[test]
 fn the_search_for_the_damage_begins_in_the_world_of_the_given_bounds() {
     let first = plan("check run --max-crashes 1 --for 1m --seed 5");
-    let [Job::Guided(job)] = &first.damage(false).unwrap().jobs[..] else {
+    let [Job::Guided(job)] = &first.damage(false, None).jobs[..] else {
         panic!("one guided search");
     };
     let world = &first.worlds().next().unwrap().world;
@@ -247,8 +247,6 @@ fn the_search_for_the_damage_begins_in_the_world_of_the_given_bounds() {
         (job.search.budget, job.search.method.seed),
         (DEFAULT_BUDGET, 5)
     );
-
-    assert!(plan("check --no-damage-search").damage(false).is_none());
 }
 
 #[test]
@@ -287,22 +285,14 @@ fn the_suite_liveness_includes_the_mixes_without_an_election_and_a_guided_search
 }
 
 #[test]
-fn an_offer_allows_all_that_was_broken_except_a_stuck_cluster() {
+fn the_remaining_searches_allow_all_except_a_stuck_cluster() {
     let plan = plan("check --allow timers-are-started");
-    assert!(plan.allowing_all(true).is_none());
+    let allowed = plan.remaining().allowed;
+    assert!(allowed.has("one vote per term") && allowed.has("a leader was elected"));
+    assert!(!allowed.has("a majority suffices") && !allowed.has("Log Matching"));
 
-    let survey = plan.survey();
-    assert!(
-        survey.allowed.excuses("one vote per term")
-            && survey.allowed.excuses("a leader was elected")
-    );
-    assert!(
-        !survey.allowed.excuses("a majority suffices") && !survey.allowed.excuses("Log Matching")
-    );
-    assert_eq!(
-        plan.allowing_all(true).unwrap().to_string(),
-        "check --allow timers-are-started --allow one-vote-per-term --allow a-leader-was-elected"
-    );
+    let mut offerable = plan.offerable();
+    assert!(offerable.all(|allowance| allowance.slug != "timers-are-started"));
 }
 
 #[test]

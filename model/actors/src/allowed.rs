@@ -8,7 +8,8 @@ use raftlab_core::Set;
 
 /// Names of the internal invariants, proof obligations, liveness properties and witnesses that may be broken or missed.
 ///
-/// A search still checks them, but goes on. All copies share one record of what was found broken, allowed or not.
+/// A search still checks them, but goes on. The copies that one search makes share a record of what it has found broken,
+/// allowed or not.
 #[derive(Clone, Default)]
 pub struct Allowed {
     names: Arc<Set<&'static str>>,
@@ -16,13 +17,33 @@ pub struct Allowed {
 }
 
 impl Allowed {
-    /// Returns a copy that allows exactly these `names`, and has the same record.
-    #[must_use]
-    pub fn only(&self, names: impl IntoIterator<Item = &'static str>) -> Allowed {
+    /// Allows these `names`, and starts an empty record.
+    pub fn new(names: impl IntoIterator<Item = &'static str>) -> Allowed {
         Allowed {
             names: Arc::new(names.into_iter().collect()),
+            broken: Arc::default(),
+        }
+    }
+
+    /// Returns a copy that allows the same, and starts an empty record.
+    #[must_use]
+    pub fn with_new_record(&self) -> Allowed {
+        Allowed::new(self.names.iter().copied())
+    }
+
+    /// Returns a copy that allows nothing, and has the same record.
+    #[must_use]
+    pub fn nothing(&self) -> Allowed {
+        Allowed {
+            names: Arc::default(),
             broken: Arc::clone(&self.broken),
         }
+    }
+
+    /// Returns the names of all that was found broken or missed.
+    pub fn broken(&self) -> Set<&'static str> {
+        let broken = self.broken.read().unwrap_or_else(PoisonError::into_inner);
+        broken.clone()
     }
 
     /// Returns whether this name is allowed.
@@ -39,8 +60,8 @@ impl Allowed {
         self.has(name)
     }
 
-    /// Returns whether some search has found what has this name to be broken or missed.
-    pub fn was_broken(&self, name: &str) -> bool {
+    /// Returns whether what has this name was found broken or missed.
+    pub(crate) fn was_broken(&self, name: &str) -> bool {
         let broken = self.broken.read().unwrap_or_else(PoisonError::into_inner);
         broken.contains(&name)
     }

@@ -130,7 +130,7 @@ impl Judge {
 
         let strict = Setup {
             focus: setup.judged().chain(invariants).collect(),
-            allowed: setup.allowed.only([]),
+            allowed: setup.allowed.nothing(),
             ..setup.clone()
         };
         judge.invariants_work = PROPERTY_WORK

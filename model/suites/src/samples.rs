@@ -41,6 +41,8 @@ pub struct Sample {
 /// The worlds of a sample.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Subject {
+    /// Any worlds. The search checks every safety property, and progress.
+    Anything,
     /// Any worlds. The search aims at a broken guarantee or a stuck cluster, to which broken invariants lead the way.
     Damage,
     /// Any worlds. The search aims at a stuck cluster.
@@ -61,6 +63,16 @@ pub static WHOLE_SEARCH: Sample = Sample {
     rule: None,
     aim: Aim::ViolationOrMistake,
     budget: DEFAULT_BUDGET,
+};
+
+/// The glance with which a run on a changed core begins. Most mistakes show as soon as their code runs.
+pub static GLANCE: Sample = Sample {
+    name: "glance",
+    subject: Subject::Anything,
+    witnesses: &[],
+    rule: None,
+    aim: Aim::Violation,
+    budget: DEFAULT_BUDGET / 200,
 };
 
 /// The search for a stuck cluster.
@@ -127,7 +139,7 @@ impl Sample {
             ..Probing::of_all_claims()
         };
         Guided {
-            probing: if is_for_damage {
+            probing: if is_for_damage || self.subject == Subject::Anything {
                 probing
             } else {
                 Probing::default()
@@ -170,7 +182,9 @@ impl GivenBounds for Subject {
     fn applied_to(&self, drawn: &Bounds) -> Option<Bounds> {
         let drawn = drawn.clone();
         Some(match self {
-            Subject::Damage | Subject::Progress | Subject::PairsOfFeatures => drawn,
+            Subject::Anything | Subject::Damage | Subject::Progress | Subject::PairsOfFeatures => {
+                drawn
+            }
             Subject::ServerDefaults => Bounds {
                 servers: drawn.servers.max(3),
                 max_term: drawn.max_term.max(4),

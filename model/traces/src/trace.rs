@@ -3,7 +3,7 @@
 //! A trace begins with facts, such as the disabled rule and the bounds. Below, a line with `>` is a step, and the indented
 //! lines show what the servers did.
 //!
-//! Only the steps and the facts `format`, `rule`, `violates`, `lasting` and `bounds` count. The rest is commentary, which may be
+//! Only the steps and the facts `format`, `rule`, `violates`, `lasting`, `allowed` and `bounds` count. The rest is commentary, which may be
 //! reworded or left out.
 
 mod parse;
@@ -13,9 +13,10 @@ mod shelf;
 
 use std::fmt;
 
-use raftlab_actors::{Bounds, NO_PANIC, Property, Setup, Violation};
+use raftlab_actors::{Allowed, Bounds, Class, NO_PANIC, Property, Setup, Violation};
 use raftlab_common::faults::Faults;
 use raftlab_common::{Failure, suggest};
+use raftlab_proof::OBLIGATIONS;
 
 pub use self::redefined::redefinition;
 pub use self::replay::{Outcome, Replay};
@@ -172,8 +173,19 @@ impl Trace {
             idle_steps: true,
             weakening: disabled.map(|entry| entry.weakening),
             focus: Vec::from_iter(focus),
+            allowed: self.allowed(),
             ..Setup::new(self.bounds()?)
         })
+    }
+
+    /// Returns what the steps are allowed to break. A name that no longer exists allows nothing.
+    fn allowed(&self) -> Allowed {
+        let invariants = Property::all().filter(|property| property.class == Class::Invariant);
+        let obligations = OBLIGATIONS.iter().map(|obligation| obligation.name);
+        let known = invariants
+            .map(|invariant| invariant.name)
+            .chain(obligations);
+        Allowed::new(known.filter(|name| self.all_facts(ALLOWED).any(|given| given == *name)))
     }
 
     /// Returns the values of all facts with this key.
@@ -293,14 +305,17 @@ impl Trace {
         let faults = property
             .drawn_faults()
             .filter(|faults| *faults != Faults::NONE);
+        let found = Execution::of_violation(violation);
+        let allowed = found.allowed.iter().map(|name| (ALLOWED, name.to_string()));
         let trace = Trace {
             title: format!("The property “{}” is violated.", property.name),
             facts: facts
                 .into_iter()
                 .chain(faults.map(|faults| (LASTING, faults.to_string())))
+                .chain(allowed)
                 .map(|(key, value)| (key.to_string(), value))
                 .collect(),
-            steps: record(&Execution::of_violation(violation)),
+            steps: record(&found),
             ..Trace::default()
         };
 
@@ -343,6 +358,9 @@ pub const REMARK: &str = "remark";
 
 /// Key of the fact that has the faults which last after the last step.
 const LASTING: &str = "lasting";
+
+/// Key of a fact that names an invariant or an obligation which the steps are allowed to break.
+const ALLOWED: &str = "allowed";
 
 /// Key of a fact that marks a step as faulty, and says why.
 const MISTAKE: &str = "mistake";

@@ -19,7 +19,7 @@ use raftlab_viewer::{BYTES_MAX, page_within};
 use serde_json::{Value, json};
 
 use super::context::Context;
-use crate::plan::Plan;
+use crate::plan::{Gravity, Plan};
 use crate::report::guided;
 use crate::report::text::{
     labeled, link, listed, noun, picture, places, quoted_name, replay_command,
@@ -28,9 +28,6 @@ use crate::run::{GuidedResult, Results};
 
 /// Name of the files with the execution that shows the damage, without their extension.
 const FILE_STEM: &str = "damage";
-
-/// Value of the JSON field `ending` if there is no damage.
-const NONE_FOUND: &str = "none found";
 
 /// The result of the second search.
 pub(super) struct DamageReport {
@@ -44,35 +41,30 @@ pub(super) struct DamageReport {
     trace: Option<PathBuf>,
 }
 
-/// Searches for the damage, which clients would notice, if the `results` have a violation, but none of a guarantee.
-/// Prints what it finds. `trace` is the path of that violation.
-pub(super) fn after(
+/// Says what clients would notice, if the `results` have a violation, but none of a guarantee. `trace` is the path of that
+/// violation, and `searched` the report of the second search, if there was one.
+pub(super) fn report(
     results: &Results,
     trace: Option<&Path>,
-    dir: &RunDir,
+    searched: Option<DamageReport>,
     context: &Context,
-) -> Result<Option<DamageReport>, Failure> {
-    let Some((class, name)) = results
+) -> Option<DamageReport> {
+    let (class, name) = results
         .broken()
-        .filter(|(class, _)| *class != Class::Guarantee)
-    else {
-        return Ok(None);
-    };
-
-    // Our own core makes progress, unless the world lacks a feature that the property needs.
-    let is_our_core = results.plan.changed_files().is_empty() && results.plan.without.is_none();
+        .filter(|(class, _)| *class != Class::Guarantee)?;
     let mut report = match results.violation().and_then(Ending::of_guarantee) {
         // The execution that was shown breaks a guarantee itself.
-        Some(ending) => DamageReport {
-            explanation: format!(
-                "{} is violated: {}",
-                quoted_name(ending.property.name),
-                ending.why
-            ),
-            ..DamageReport::of_execution(&ending, trace)
-        },
-        None if class == Class::Progress && is_our_core => return Ok(None),
-        None => search(results, class, name, dir, context)?,
+        Some(ending) => DamageReport::of_execution(&ending, trace),
+        None if class == Class::Progress && results.plan.is_of_our_core() => return None,
+        None => {
+            // The whole search reports anything else only after it has looked for a broken guarantee.
+            let of_whole = results.sample_of(Subject::Damage);
+            let of_whole = || of_whole.map(|whole| print_not_found(whole, results, context));
+            let skipped =
+                || DamageReport::new("skipped", "The search for the damage was skipped".into());
+            let report = searched.or_else(of_whole).unwrap_or_else(skipped);
+            report.after(results, class, name)
+        }
     };
 
     let key = if class == Class::Invariant {
@@ -85,48 +77,13 @@ pub(super) fn after(
         WriteOut::Simple,
         &format!("{}\tdamage\t{}\n", Verdict::Violated, report.explanation),
     );
-    Ok(Some(report))
+    Some(report)
 }
 
-/// Makes the second search, after the `results` have shown that the property with this `class` and `name` is broken.
-fn search(
-    results: &Results,
-    class: Class,
-    name: &str,
-    dir: &RunDir,
-    context: &Context,
-) -> Result<DamageReport, Failure> {
-    let stuck = results
-        .violation()
-        .filter(|found| found.property.is_about_stuck_cluster());
-    let mut report = match (
-        results.sample_of(Subject::Damage),
-        results.plan.damage(stuck.is_some()),
-    ) {
-        // The whole search reports anything else only after it has looked for a broken guarantee.
-        (Some(whole), _) => print_result(whole, None, results.plan, stuck, dir, context)?,
-        (None, Some(plan)) => {
-            announce(class, stuck.is_some(), context);
-            let result = &context.run(&plan)?.samples[0];
-            print_result(result, result.found.as_ref(), &plan, stuck, dir, context)?
-        }
-        (None, None) => {
-            DamageReport::new("skipped", "The search for the damage was skipped".into())
-        }
-    };
-
-    let found = &report.explanation;
-    report.explanation = match (stuck, report.guarantee) {
-        (Some(Violation { why, .. }), Some(guarantee)) => {
-            format!(
-                "{} is violated. In another execution, {why}",
-                quoted_name(guarantee)
-            )
-        }
-        (Some(Violation { why, .. }), None) => format!("{why}. {found}"),
-        (None, _) => format!("the {} “{name}” is broken. {found}", noun(class)),
-    };
-    Ok(report)
+/// Returns the violation of the `results`, if it is a stuck cluster.
+fn stuck<'a>(results: &'a Results) -> Option<&'a Violation> {
+    let violation = results.violation();
+    violation.filter(|found| found.property.is_about_stuck_cluster())
 }
 
 /// Returns the name of a guarantee that the first search or that for the `damage` has found to be broken.
@@ -156,16 +113,46 @@ impl DamageReport {
         let name = ending.property.name;
         let guarantee = ending.is_of_guarantee().then_some(name);
         DamageReport {
-            explanation: format!("This breaks {}", quoted_name(name)),
+            explanation: match guarantee {
+                Some(name) => format!("{} is violated: {}", quoted_name(name), ending.why),
+                None => ending.why.clone(),
+            },
             json: json!({"ending": "guarantee broken", "guarantee": guarantee, "trace": trace}),
             guarantee,
             trace: trace.map(Path::to_path_buf),
         }
     }
 
-    /// Returns whether the search has done all its work, and has found no damage.
-    pub(super) fn is_harmless(&self) -> bool {
-        self.json["ending"] == NONE_FOUND
+    /// Completes the report of a second search with the first `results`, whose violation has this `class` and `name`.
+    ///
+    /// Damage in an execution of its own stands alone: nothing has shown that the first violation is its cause.
+    fn after(mut self, results: &Results, class: Class, name: &str) -> DamageReport {
+        let stuck = stuck(results);
+        let found = &self.explanation;
+        self.explanation = match (stuck, &self.trace) {
+            (Some(Violation { why, .. }), Some(_)) => {
+                format!("{found}. In another execution, {why}")
+            }
+            (Some(Violation { why, .. }), None) => format!("{why}. {found}"),
+            (None, Some(_)) => found.clone(),
+            (None, None) => format!("the {} “{name}” is broken. {found}", noun(class)),
+        };
+        if let Some(stuck) = stuck {
+            self.note_stuck(stuck);
+        }
+        self
+    }
+
+    /// Adds a `stuck` cluster to the JSON.
+    fn note_stuck(&mut self, stuck: &Violation) {
+        self.json["stuck"] = json!({
+            "property": stuck.property.name,
+            "why": stuck.why,
+            "lasting": stuck.property.drawn_faults().map(|faults| faults.to_string()),
+        });
+        if self.guarantee.is_none() {
+            self.json["ending"] = "cluster stuck".into();
+        }
     }
 
     /// Returns the part of the run's page about the second search, which was `without` this rule.
@@ -190,20 +177,20 @@ impl DamageReport {
     }
 }
 
-/// Says why a second search follows the violation of a property of this `class`.
-fn announce(class: Class, is_stuck: bool, context: &Context) {
+/// Says why a second search follows a violation of this `gravity`.
+pub(super) fn announce(gravity: Gravity, context: &Context) {
     let either =
         "the damage, which clients would notice: a broken guarantee, or else a stuck cluster";
-    let (reason, aim) = match class {
-        _ if is_stuck => (
+    let (reason, aim) = match gravity {
+        Gravity::Stuck => (
             "A stuck cluster may hide worse damage",
             "a broken guarantee",
         ),
-        Class::Invariant => (
+        Gravity::Delay => ("This may only cost time", either),
+        _ => (
             "An internal invariant only describes how our Raft works",
             either,
         ),
-        Class::Progress | Class::Guarantee => ("This may only cost time", either),
     };
     let intention = format!(
         "{reason}. Now searching for {aim}. That takes about a minute, or as long as --for says. Ctrl-C keeps the results so far."
@@ -214,49 +201,39 @@ fn announce(class: Class, is_stuck: bool, context: &Context) {
     );
 }
 
-/// Prints the `result` of a search for the damage, which has `found` some or not. `stuck` is a stuck cluster that was
-/// known before.
-fn print_result(
-    result: &GuidedResult,
-    found: Option<&Found>,
-    plan: &Plan,
-    stuck: Option<&Violation>,
+/// Prints the results of the `second` search, which has followed the `first` ones.
+pub(super) fn print_search(
+    first: &Results,
+    second: &Results,
     dir: &RunDir,
     context: &Context,
 ) -> Result<DamageReport, Failure> {
-    let no_guarantee = match guided::undecided(&result.covered) {
+    let result = &second.samples[0];
+    let Some(found) = &result.found else {
+        return Ok(print_not_found(result, first, context));
+    };
+
+    let mut report = print_found(found, second.plan, dir, context)?;
+    if report.guarantee.is_none() {
+        let others = no_guarantee(result).explanation;
+        report.explanation = format!("{}. {others}", found.violation.why);
+    }
+    if found.violation.property.is_liveness() {
+        report.note_stuck(&found.violation);
+    }
+    report.json["search"] = guided::json(&result.covered, result.seed());
+    Ok(report)
+}
+
+/// Returns the report of a search whose `result` has no broken guarantee.
+fn no_guarantee(result: &GuidedResult) -> DamageReport {
+    match guided::undecided(&result.covered) {
         Some(why) => DamageReport::new(
             "undecided",
             format!("Whether a guarantee fails is undecided: {why}"),
         ),
-        None => DamageReport::new(NONE_FOUND, "No guarantee fails in this sample".into()),
-    };
-
-    let mut report = match found {
-        Some(found) => {
-            let mut report = print_found(found, plan, dir, context)?;
-            if report.guarantee.is_none() {
-                report.explanation =
-                    format!("{}. But {}", no_guarantee.explanation, found.violation.why);
-            }
-            report
-        }
-        None => print_not_found(no_guarantee, result, plan, stuck.is_some(), context),
-    };
-
-    let of_search = found.map(|found| &found.violation);
-    if let Some(stuck) = stuck.or(of_search.filter(|found| found.property.is_liveness())) {
-        report.json["stuck"] = json!({
-            "property": stuck.property.name,
-            "why": stuck.why,
-            "lasting": stuck.property.drawn_faults().map(|faults| faults.to_string()),
-        });
-        if report.guarantee.is_none() {
-            report.json["ending"] = "cluster stuck".into();
-        }
+        None => DamageReport::new("none found", "No guarantee fails in this sample".into()),
     }
-    report.json["search"] = guided::json(&result.covered, result.seed());
-    Ok(report)
 }
 
 /// Saves and prints an execution that shows damage.
@@ -282,7 +259,13 @@ fn print_found(
     let mut report = DamageReport::of_execution(&ending, Some(&path));
     report.json["bounds"] = json!(bounds);
 
-    let title = format!("{}: {}.", report.explanation, ending.property.statement);
+    let Property {
+        name, statement, ..
+    } = ending.property;
+    let title = format!(
+        "Another execution violates {}: {statement}.",
+        quoted_name(name)
+    );
     let text = [
         picture(
             &execution.stream_to(&title, Some(&ending)),
@@ -296,21 +279,16 @@ fn print_found(
     Ok(report)
 }
 
-/// Prints what was searched in vain, what that leaves open, and how to search further. Completes the `report`.
-fn print_not_found(
-    mut report: DamageReport,
-    result: &GuidedResult,
-    plan: &Plan,
-    is_stuck: bool,
-    context: &Context,
-) -> DamageReport {
+/// Prints what was searched in vain after the `first` results, what that leaves open, and how to search further.
+fn print_not_found(result: &GuidedResult, first: &Results, context: &Context) -> DamageReport {
+    let mut report = no_guarantee(result);
     let covered = &result.covered;
-    if !is_stuck && covered.stopped_by.is_none() {
+    if stuck(first).is_none() && covered.stopped_by.is_none() {
         report.explanation += ", and no cluster gets stuck";
     }
 
     let guarantees: Vec<_> = Property::guarantees().collect();
-    let longer = plan.longer_for_damage(covered.elapsed);
+    let longer = first.plan.longer_for_damage(covered.elapsed);
     let text = [
         format!("{}.\n\n", wrap_words(&report.explanation, 0)),
         guided::coverage(covered, result.seed()),
@@ -325,5 +303,6 @@ fn print_not_found(
 
     report.json["unexercised"] = json!(guided::unexercised(covered, &guarantees));
     report.json["longer"] = longer.to_string().into();
+    report.json["search"] = guided::json(covered, result.seed());
     report
 }

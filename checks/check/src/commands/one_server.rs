@@ -6,9 +6,10 @@ use raftlab_terminal::rundir::RunDir;
 use raftlab_terminal::written::REPORT;
 use serde_json::json;
 
+use super::conclusion::Conclusion;
 use super::context::Context;
 use super::damage;
-use super::run::save_violation;
+use super::show::save_violation;
 use crate::cli::ONE_SERVER;
 use crate::plan::Plan;
 use crate::report::text::{labeled, overruling_line, verdict_line};
@@ -29,7 +30,7 @@ pub(super) fn run(plan: &Plan, context: &Context) -> Result<u8, Failure> {
     }
 
     // An allowance adds the search for the damage.
-    let trace = save_violation(&results, &dir)?;
+    let trace = save_violation(&results, None, &dir)?;
     let with_violation = results.samples.iter().find(|sample| sample.found.is_some());
     if let Some(sample) = with_violation {
         context.print(
@@ -44,7 +45,10 @@ pub(super) fn run(plan: &Plan, context: &Context) -> Result<u8, Failure> {
         }
     }
 
-    let damage = damage::after(&results, trace.as_deref(), &dir, context)?;
+    let of_sample = with_violation.map(guided::explanation);
+    let Conclusion {
+        results, damage, ..
+    } = Conclusion::after(results, trace, plan, &dir, context)?;
     if let Some(guarantee) = damage::broken_guarantee(&results, damage.as_ref()) {
         context.print(WriteOut::Table, &overruling_line(guarantee, console));
     }
@@ -52,7 +56,7 @@ pub(super) fn run(plan: &Plan, context: &Context) -> Result<u8, Failure> {
     // Explain the verdict with the most specific finding that there is.
     let verdict = results.verdict();
     let problem = results.servers.iter().find_map(one_server::headline);
-    let problem = problem.or(with_violation.map(guided::explanation));
+    let problem = problem.or(of_sample);
     let allowed = allowances::sentences(&results);
     let but_allowed = format!(
         "no other violation in these samples. {}",

@@ -1,55 +1,70 @@
-//! Finds out what a safe change of the design breaks, and writes the request that allows it.
+//! The plans that find out what a safe change of the design breaks, and the request that allows it.
 
+use raftlab_actors::Allowed;
+use raftlab_guided::Guided;
 use raftlab_suites::allowances::{ALLOWANCES, Allowance};
 
-use super::jobs::{Job, Plan};
+use super::jobs::{GuidedJob, Job, Plan};
 use crate::request::{Request, Task};
 
 impl Plan {
-    /// Returns whether some search of this plan has needed an `allowance`, whether it was given or not.
-    pub fn has_seen_broken(&self, allowance: &Allowance) -> bool {
-        let mut names = allowance.names.iter();
-        names.any(|name| self.allowed.was_broken(name))
-    }
-
     /// Returns the plan that finishes the searches which a violation has cut short. It allows all that can be offered, and
     /// leaves out the search for the damage, which has been made.
     #[must_use]
-    pub fn survey(&self) -> Plan {
-        let allowances = offerable().chain(self.request.allowances.iter().copied());
-        let names = allowances.flat_map(|allowance| allowance.names.clone());
-        let mut survey = Plan {
-            allowed: self.allowed.only(names),
+    pub fn remaining(&self) -> Plan {
+        let mut remaining = Plan {
+            allowed: self.allowing_all_but(&[]),
             ..self.clone()
         };
-        survey
+        remaining
             .jobs
             .retain(|job| !matches!(job, Job::Guided(job) if job.is_whole_search()));
-        survey
+        remaining
     }
 
-    /// Returns the request that also allows all that was seen broken, or `None` if there is nothing more to allow. If it
-    /// may be `plain`, it has no command.
-    pub fn allowing_all(&self, is_plain: bool) -> Option<Request> {
-        let mut request = self.request.clone();
-        let is_given = |slug: &str| {
-            self.request
-                .allowances
-                .iter()
-                .any(|given| given.slug == slug)
+    /// Returns the plan that shows why an `allowance` is needed, as this `job` has seen.
+    #[must_use]
+    pub fn showing(&self, allowance: &Allowance, job: &Job) -> Plan {
+        let mut job = job.clone();
+        // To a search for the guarantees, a broken invariant is only a clue.
+        if let Job::Guided(guided) = &mut job {
+            let search = Guided {
+                focus: Vec::new(),
+                ..guided.search.clone()
+            };
+            let sample = None;
+            **guided = GuidedJob { search, sample };
+        }
+        Plan {
+            allowed: self.allowing_all_but(&allowance.names),
+            ..self.with_only(job)
+        }
+    }
+
+    /// Returns the allowances that can be offered, and that the request lacks.
+    pub fn offerable(&self) -> impl Iterator<Item = &'static Allowance> {
+        let is_given = |allowance: &Allowance| {
+            let mut given = self.request.allowances.iter();
+            given.any(|given| given.slug == allowance.slug)
         };
-        let missing = offerable()
-            .filter(|allowance| self.has_seen_broken(allowance) && !is_given(&allowance.slug));
-        request.allowances.extend(missing);
+        let all = ALLOWANCES.iter();
+        all.filter(move |allowance| !allowance.allows_stuck_cluster() && !is_given(allowance))
+    }
+
+    /// Returns the request that also has these `allowances`. If it may be `plain`, it has no command.
+    pub fn allowing(&self, allowances: &[&'static Allowance], is_plain: bool) -> Request {
+        let mut request = self.request.clone();
+        request.allowances.extend(allowances);
         if is_plain {
             request.task = Task::Plain;
         }
-        (request.allowances.len() > self.request.allowances.len()).then_some(request)
+        request
     }
-}
 
-fn offerable() -> impl Iterator<Item = &'static Allowance> {
-    ALLOWANCES
-        .iter()
-        .filter(|allowance| !allowance.allows_stuck_cluster())
+    fn allowing_all_but(&self, demanded: &[&str]) -> Allowed {
+        let given = self.request.allowances.iter().copied();
+        let allowances = self.offerable().chain(given);
+        let names = allowances.flat_map(|allowance| allowance.names.clone());
+        Allowed::new(names.filter(|name| !demanded.contains(name)))
+    }
 }

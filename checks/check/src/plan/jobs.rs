@@ -29,7 +29,7 @@ pub struct Plan {
     pub request: Request,
     /// The rule that is disabled in all jobs: that of `--without`, or of the trace of `--from`.
     pub without: Option<&'static Counterexample>,
-    /// The names that `--allow` has given. The jobs also record in it what they find broken.
+    /// The names that `--allow` has given.
     pub allowed: Allowed,
     /// The jobs, in the order in which they start.
     pub jobs: Vec<Job>,
@@ -137,6 +137,14 @@ impl Plan {
 }
 
 impl World {
+    /// Returns the world at this `place` in the catalogue.
+    pub(super) fn at(place: Place) -> World {
+        World {
+            place: Some(place),
+            setup: place.scope().setup(),
+        }
+    }
+
     /// Returns the suite under which reports list this world.
     pub fn suite(&self) -> &'static Suite {
         self.place.map_or(OWN_WORLD, |place| place.suite)
@@ -146,8 +154,12 @@ impl World {
 impl GuidedJob {
     /// Returns whether this is the search for the damage with which a run ends.
     pub fn is_whole_search(&self) -> bool {
-        self.sample
-            .is_some_and(|sample| sample.subject == Subject::Damage)
+        self.has_subject(Subject::Damage)
+    }
+
+    /// Returns whether this is the sample with this `subject`.
+    pub fn has_subject(&self, subject: Subject) -> bool {
+        self.sample.is_some_and(|sample| sample.subject == subject)
     }
 }
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 use raftlab_actors::{Allowed, Setup};
 use raftlab_ask::Question;
 use raftlab_common::Failure;
-use raftlab_guided::Probing;
+use raftlab_guided::{Guided, Precedent, Probing};
 use raftlab_search::Method;
 use raftlab_terminal::console::labeled_command;
 use raftlab_traces::execution::Execution;
@@ -44,19 +44,21 @@ impl Plan {
         )))
     }
 
-    /// Returns the search for the damage, which follows any violation but that of a guarantee, unless the user skips it.
+    /// Returns the search for the damage after a violation, from whose `precedent` it learns.
     ///
     /// An internal invariant describes how our Raft works, so any change of the design breaks one. This search checks
-    /// only what clients rely on: the guarantees, and progress unless the cluster `is_stuck` already. It takes nothing
-    /// else from the first search, whose jobs race each other.
-    pub fn damage(&self, is_stuck: bool) -> Option<Plan> {
-        let mut search = random::for_damage(self);
+    /// only what clients rely on: the guarantees, and progress unless the cluster `is_stuck` already.
+    #[must_use]
+    pub fn damage(&self, is_stuck: bool, precedent: Option<Precedent>) -> Plan {
+        let mut search = Guided {
+            precedent,
+            ..random::for_damage(self)
+        };
         if is_stuck {
             search.probing = Probing::default();
         }
         let sample = None;
-        let job = Job::Guided(GuidedJob { search, sample }.into());
-        (!self.request.skips_damage).then(|| self.with_only(job))
+        self.with_only(Job::Guided(GuidedJob { search, sample }.into()))
     }
 
     /// Returns the search of a world that is open in the Explorer, for at most this `time`. It uses no reduction that
@@ -129,7 +131,7 @@ fn attempt(request: &Request, environment: &Environment) -> Result<Plan, Refusal
     let mut plan = Plan {
         request: method::with_seed_of_walks(request, environment),
         without: request.start.without.or(of_trace),
-        allowed: Allowed::default().only(allowed),
+        allowed: Allowed::new(allowed),
         jobs: Vec::new(),
         side_by_side: 0,
         workers: request.threads.map_or(environment.cores, usize::from),

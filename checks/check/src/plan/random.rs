@@ -200,7 +200,7 @@ pub fn continuing(
     Ok(Guided {
         given: Arc::new(Only(bounds.clone())),
         first_world: Some(bounds.clone()),
-        prefix: Some(execution.clone().actions()),
+        prefix: Some(execution.actions()),
         budget: search.budget / ONE_WORLD_DIVISOR,
         ..search
     })

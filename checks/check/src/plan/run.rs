@@ -6,13 +6,14 @@ use raftlab_core::Rule;
 use raftlab_guided::Guided;
 use raftlab_one_server::ServerCheck;
 use raftlab_search::{Engine, Method};
-use raftlab_suites::catalogue::{Place, Tier};
+use raftlab_suites::catalogue::{Place, Tier, mixes};
 use raftlab_suites::main_checks::{MAIN_CHECKS, MainCheck};
-use raftlab_suites::samples::{PROGRESS, SAMPLES, WHOLE_SEARCH};
+use raftlab_suites::samples::{GLANCE, PROGRESS, SAMPLES, WHOLE_SEARCH};
 use raftlab_traces::gallery::Counterexample;
 
 use super::bounds::Refusal;
 use super::jobs::{GuidedJob, Job, Plan, World, WorldJob};
+use super::turns::in_turns;
 use super::{method, random, worlds};
 use crate::cli::{Name, ONE_SERVER, StartArgs};
 use crate::request::{Request, Task};
@@ -39,8 +40,34 @@ pub fn add_plain(plan: &mut Plan) -> Result<(), Refusal> {
 
     let worlds = worlds::of(&plan.request, None)?;
     let worlds = world_jobs(worlds, &method, None);
-    let [main, extra, others] = all_suites(worlds, Tier::Quick, &method);
-    plan.jobs = [main, extra, others].concat();
+    plan.jobs = all_suites(worlds, Tier::Quick, &method).concat();
+    run_side_by_side(plan, &method)
+}
+
+/// Lets all jobs overlap. If they are those of all suites on a changed core, adds a few cheap ones with this `method`,
+/// and puts the most promising ones first.
+fn run_side_by_side(plan: &mut Plan, method: &Method) -> Result<(), Refusal> {
+    if plan.is_whole() && !plan.changed_files().is_empty() {
+        let seed = plan.request.seed.unwrap_or(0);
+        let glance = GuidedJob {
+            search: GLANCE.guided(Method {
+                seed,
+                ..method.clone()
+            }),
+            sample: Some(&GLANCE),
+        };
+        plan.jobs.push(Job::Guided(glance.into()));
+
+        for (position, place) in (plan.worlds().count()..).zip(mixes::cheapest_of_deep_tier()) {
+            let world = worlds::changed(&World::at(place), &plan.request, None)?;
+            let job = WorldJob {
+                position,
+                ..WorldJob::new(world, method.clone())
+            };
+            plan.jobs.push(Job::World(job.into()));
+        }
+        plan.jobs = in_turns(std::mem::take(&mut plan.jobs));
+    }
     plan.side_by_side = plan.jobs.len();
     Ok(())
 }
@@ -94,7 +121,7 @@ pub fn add_worlds(plan: &mut Plan) -> Result<(), Refusal> {
     };
     if do_worlds_overlap {
         plan.jobs = [main, extra, others].concat();
-        plan.side_by_side = plan.jobs.len();
+        run_side_by_side(plan, &method)?;
     } else {
         plan.side_by_side = extra.len();
         plan.jobs = [extra, main, others].concat();

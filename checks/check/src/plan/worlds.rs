@@ -17,11 +17,7 @@ use crate::request::Request;
 
 /// Returns the worlds of a request, `without` a rule. There is at least one.
 pub fn of(request: &Request, without: Option<&Counterexample>) -> Result<Vec<World>, Refusal> {
-    let in_catalogue = |place: Place| World {
-        place: Some(place),
-        setup: place.scope().setup(),
-    };
-    let mut starts: Vec<_> = places(request)?.into_iter().map(in_catalogue).collect();
+    let mut starts: Vec<_> = places(request)?.into_iter().map(World::at).collect();
     if starts.is_empty() {
         starts.push(World {
             place: None,

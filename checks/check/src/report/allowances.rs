@@ -1,5 +1,8 @@
 //! The output about `--allow`: what a verdict leaves out, and the command that allows what a run has seen broken.
 
+use serde::Serialize;
+use std::path::PathBuf;
+
 use raftlab_common::format::{counted, enumerated};
 use raftlab_suites::allowances::Allowance;
 use raftlab_suites::samples::Subject;
@@ -51,7 +54,7 @@ pub(super) fn exception(run: &Results) -> String {
 /// Returns the given allowances that some search has needed, and the others.
 fn needed_and_needless(run: &Results) -> (Vec<&'static Allowance>, Vec<&'static Allowance>) {
     let given = run.plan.request.allowances.iter().copied();
-    given.partition(|allowance| run.plan.has_seen_broken(allowance))
+    given.partition(|allowance| run.has_needed(allowance))
 }
 
 /// Returns the field `allowed` of the JSON report.
@@ -60,22 +63,43 @@ pub(crate) fn json(run: &Results) -> Value {
         json!({
             "name": allowance.slug,
             "is_obligation": allowance.is_obligation(),
-            "was_needed": run.plan.has_seen_broken(allowance),
+            "was_needed": run.has_needed(allowance),
         })
     };
     run.plan.request.allowances.iter().map(describe).collect()
 }
 
-/// Returns the text that offers a `request`, which allows all that was seen broken.
-pub(crate) fn offer(request: &Request) -> String {
-    let advice = "No damage was found. This command allows all that was broken or never reached. Allow only what you have \
-                  meant to change: anything else may be a rare bug. `check list properties`, `check list witnesses` and \
-                  model/proof/OBLIGATIONS.md explain the names.";
-    format!(
-        "{}\n{}",
-        wrap_words(advice, 0),
-        labeled_command("allow", &request.to_string())
-    )
+/// A command that allows all that was seen broken or missed.
+pub(crate) struct Offer {
+    pub request: Request,
+    pub reasons: Vec<Reason>,
+}
+
+/// What one name in an [`Offer`] stands for, and where that was seen.
+#[derive(Serialize)]
+pub(crate) struct Reason {
+    pub name: &'static str,
+    pub statement: String,
+    /// File with steps that break it.
+    pub trace: Option<PathBuf>,
+    /// The search in which it was seen.
+    pub seen_in: String,
+}
+
+/// Returns the text of an `offer`.
+pub(crate) fn offer(offer: &Offer) -> String {
+    let advice = "No damage was found, but this core deviates from ours. Allow only what you have meant to change: anything \
+                  else may be a rare bug.";
+    let mut text = wrap_words(advice, 0) + "\n\n";
+    for reason in &offer.reasons {
+        let evidence = match &reason.trace {
+            Some(trace) => format!("  see {}", trace.display()),
+            None => format!("  in {}", wrap_words(&reason.seen_in, 5)),
+        };
+        let statement = wrap_words(&reason.statement, 2);
+        text.extend([reason.name, "\n  ", &statement, "\n", &evidence, "\n\n"]);
+    }
+    text + &labeled_command("allow", &offer.request.to_string())
 }
 
 fn slugs(allowances: &[&Allowance]) -> String {

@@ -93,8 +93,8 @@ pub(crate) fn summary(result: &GuidedResult) -> Option<String> {
             "guarantees and progress in {} more random worlds",
             grouped(worlds)
         ),
-        // It shares a line with the worlds that check progress.
-        Subject::Progress => return None,
+        // The first is too short to mention. The second shares a line with the worlds that check progress.
+        Subject::Anything | Subject::Progress => return None,
         Subject::PairsOfFeatures => format!(
             "safety in {} random worlds, with {}",
             grouped(worlds),

@@ -28,32 +28,32 @@ pub(crate) fn text(
     console: &Console,
 ) -> String {
     let mark = mark(result.verdict(), console);
-    let story = match &result.ending {
+    if result.worst().is_some() {
+        return story(result, &|text| console.red(text), &mark) + &places(without);
+    }
+    let check = result.check.to_string();
+    let missed = headline(result).map(|missed| format!("{mark} {missed}\n"));
+    fit(&format!(
+        "{mark} {check:62} {:>14}\n{}",
+        effort(result),
+        missed.unwrap_or_default()
+    ))
+}
+
+/// Tells the violation of a result, if it has one. Its last sentence gets the `mark`, and is `red`.
+pub(crate) fn story(result: &ServerResult, red: &dyn Fn(&str) -> String, mark: &str) -> String {
+    let events = match &result.ending {
         Ending::Steps(violation) => steps(violation),
         Ending::Case(violation) => case(violation),
-        Ending::Passed | Ending::Stopped | Ending::Missed(_) => {
-            let check = result.check.to_string();
-            let missed = headline(result).map(|missed| format!("{mark} {missed}\n"));
-            return fit(&format!(
-                "{mark} {check:62} {:>14}\n{}",
-                effort(result),
-                missed.unwrap_or_default()
-            ));
-        }
+        Ending::Passed | Ending::Stopped | Ending::Missed(_) => String::new(),
     };
-
-    let mut text = String::new();
-    if let (Some(headline), Some(worst)) = (headline(result), result.worst()) {
-        text.extend([&wrap_words(&sentence(&headline), 0), "\n\n", &story, "\n"]);
-        text.extend([
-            "     ",
-            &mark,
-            "  ",
-            &console.red(&wrap_words(&sentence(&worst.why), EVENT_COLUMN)),
-            "\n\n",
-        ]);
-    }
-    text + &places(without)
+    headline(result)
+        .zip(result.worst())
+        .map_or_default(|(headline, worst)| {
+            let headline = wrap_words(&sentence(&headline), 0);
+            let ending = red(&wrap_words(&sentence(&worst.why), EVENT_COLUMN));
+            format!("{headline}\n\n{events}\n     {mark}  {ending}\n\n")
+        })
 }
 
 /// Says in a few words what is wrong, if anything is.

@@ -14,7 +14,7 @@ use raftlab_suites::experiment::Experiment;
 use raftlab_suites::main_checks::MainCheck;
 use raftlab_suites::second_opinion::SecondOpinion;
 
-use crate::plan::{GuidedJob, Trial, WorldJob};
+use crate::plan::{GuidedJob, Stage, Trial, WorldJob};
 
 /// The outcome of one job.
 pub(super) enum Outcome<'p> {
@@ -176,6 +176,14 @@ impl GuidedResult<'_> {
             self.without_rule
         } else {
             Verdict::Vacuous
+        }
+    }
+
+    /// Returns whether the search was stopped, or has finished.
+    pub fn stage(&self) -> Stage {
+        match self.covered.stopped_by {
+            Some(_) => Stage::Stopped,
+            None => Stage::Finished,
         }
     }
 

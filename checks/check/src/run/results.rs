@@ -6,17 +6,19 @@ use raftlab_actors::Violation;
 use raftlab_actors::{Class, MessageKinds, Property};
 use raftlab_ask::{Answer, Question};
 use raftlab_common::Verdict;
-use raftlab_core::Body;
+use raftlab_core::{Body, Set};
 use raftlab_engine::Limit;
-use raftlab_guided::Covered;
+use raftlab_guided::{Covered, Precedent};
 use raftlab_one_server::ServerResult;
 use raftlab_search::SearchResult;
+use raftlab_suites::allowances::Allowance;
 use raftlab_suites::samples::Subject;
 use raftlab_suites::second_opinion::SecondOpinion;
+use raftlab_traces::execution::Ending;
 use raftlab_traces::gallery::Counterexample;
 
 use super::outcomes::{GuidedResult, MainResult, Outcome, TrialResult, WorldResult};
-use crate::plan::{Hint, Plan};
+use crate::plan::{Gravity, Hint, Job, Plan, Stage, Standing};
 
 /// The outcomes of the jobs of a plan, by their kind. Apart from those of trials, at most one is a violation.
 pub struct Results<'p> {
@@ -36,16 +38,28 @@ pub struct Results<'p> {
     pub trials: Vec<TrialResult<'p>>,
     /// The question with its answer, if the plan has one.
     pub answer: Option<(Question, Answer<Covered>)>,
+    /// All that was broken or missed, whether it is allowed or not.
+    pub deviations: Vec<Deviation>,
     /// True if the run has ended before all its jobs were done.
     pub is_cut_short: bool,
     /// Duration of the run.
     pub seconds: f64,
 }
 
+/// Something that a job has found broken or missed.
+#[derive(Clone)]
+pub struct Deviation {
+    /// Name of the property, the obligation or the witness.
+    pub name: &'static str,
+    /// The job.
+    pub job: Job,
+}
+
 impl<'p> Results<'p> {
+    /// Collects the `outcomes` of jobs, each with the names of what it has found broken or missed.
     pub(super) fn new(
         plan: &'p Plan,
-        outcomes: Vec<Outcome<'p>>,
+        outcomes: Vec<(&Job, Outcome<'p>, Set<&'static str>)>,
         elapsed: Duration,
     ) -> Results<'p> {
         let mut results = Results {
@@ -57,11 +71,16 @@ impl<'p> Results<'p> {
             samples: Vec::new(),
             trials: Vec::new(),
             answer: None,
+            deviations: Vec::new(),
             is_cut_short: outcomes.len() < plan.jobs.len(),
             seconds: elapsed.as_secs_f64(),
         };
 
-        for outcome in outcomes {
+        for (job, outcome, names) in outcomes {
+            for name in names {
+                let job = job.clone();
+                results.deviations.push(Deviation { name, job });
+            }
             match outcome {
                 Outcome::World(world) => {
                     results.main.extend(world.main.clone());
@@ -153,11 +172,8 @@ impl<'p> Results<'p> {
 
     /// Returns the result of the sample with this `subject`, if the run has come to it.
     pub fn sample_of(&self, subject: Subject) -> Option<&GuidedResult<'p>> {
-        let has_subject = |result: &&GuidedResult| {
-            let sample = result.job.sample;
-            sample.is_some_and(|sample| sample.subject == subject)
-        };
-        self.samples.iter().find(has_subject)
+        let mut samples = self.samples.iter();
+        samples.find(|result| result.job.has_subject(subject))
     }
 
     /// Returns the kinds of message that no search of a cluster has delivered.
@@ -193,6 +209,58 @@ impl<'p> Results<'p> {
         of_server
             .map(|broken| (broken.class(), broken.name))
             .or(of_cluster)
+    }
+
+    /// Returns what the violation means for clients. An execution counts with any guarantee that it breaks.
+    pub fn gravity(&self) -> Gravity {
+        let violation = self.violation();
+        match self.broken() {
+            None => Gravity::Nothing,
+            Some((Class::Guarantee, _)) => Gravity::Guarantee,
+            _ if violation.and_then(Ending::of_guarantee).is_some() => Gravity::Guarantee,
+            _ if violation.is_some_and(|found| found.property.is_about_stuck_cluster()) => {
+                Gravity::Stuck
+            }
+            Some((Class::Progress, _)) => Gravity::Delay,
+            Some((Class::Invariant, _)) => Gravity::Invariant,
+        }
+    }
+
+    /// Returns the standing of a command after these first results.
+    pub fn standing(&self) -> Standing {
+        let worst = self.gravity();
+        let whole_search = self.sample_of(Subject::Damage);
+        // The whole search is the last job, and a violation in it cuts nothing short.
+        let jobs = match (worst, whole_search) {
+            (Gravity::Nothing, _) if self.is_cut_short => Stage::Stopped,
+            (Gravity::Nothing, _) => Stage::Finished,
+            (_, Some(_)) if !self.is_cut_short => Stage::Finished,
+            _ => Stage::Open,
+        };
+        Standing {
+            worst,
+            damage_search: whole_search.map_or(Stage::Open, GuidedResult::stage),
+            jobs,
+        }
+    }
+
+    /// Returns the violation as something that the search for the damage can learn from.
+    pub fn precedent(&self) -> Option<Precedent> {
+        let of_cluster = self.violation().map(|violation| Precedent {
+            bounds: violation.model.setup().bounds.clone(),
+            actions: violation.actions.clone(),
+        });
+        of_cluster.or_else(|| {
+            let bounds = self.servers.iter().find_map(ServerResult::world)?;
+            let actions = Vec::new();
+            Some(Precedent { bounds, actions })
+        })
+    }
+
+    /// Returns whether some search has needed an `allowance`.
+    pub fn has_needed(&self, allowance: &Allowance) -> bool {
+        let mut deviations = self.deviations.iter();
+        deviations.any(|deviation| allowance.names.contains(&deviation.name))
     }
 
     /// Returns the requests that may help with one `world`.

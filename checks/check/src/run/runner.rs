@@ -4,7 +4,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Instant;
 
-use raftlab_actors::Setup;
+use raftlab_actors::{Allowed, Setup};
 use raftlab_common::{Failure, Verdict, exit};
 use raftlab_engine::AuditSample;
 use raftlab_guided::Guided;
@@ -20,11 +20,11 @@ use super::results::Results;
 use crate::plan::{GuidedJob, Job, Plan, Trial, WorldJob, is_same_search};
 
 /// Everything that the jobs of one run share.
-struct Runner<'a> {
+struct Shared<'a> {
     plan: &'a Plan,
     observer: &'a (dyn Fn(Event) + Sync),
-    /// Signal that stops all jobs.
-    cancellation: Cancellation,
+    /// For each job, the signal that stops it.
+    cancellations: Vec<Cancellation>,
     /// Steps that the searches of all jobs test for determinism and symmetry.
     audits: Arc<AuditSample>,
     /// Number of jobs that have started.
@@ -35,7 +35,17 @@ struct Runner<'a> {
     with_rule: Vec<OnceLock<Result<Arc<SearchResult>, Failure>>>,
 }
 
-/// Carries out a plan, until a job finds a violation or an endless world, or the `cancellation` stops it.
+/// Carries out one job.
+struct Runner<'a> {
+    shared: &'a Shared<'a>,
+    /// Position of the job in the plan.
+    position: usize,
+    /// The plan's allowances, with the record of this job alone.
+    allowed: Allowed,
+}
+
+/// Carries out a plan, until a job finds a violation or an endless world, or the `cancellation` stops it. The jobs before
+/// that one still finish, so the result does not depend on the number of threads.
 ///
 /// # Errors
 ///
@@ -45,10 +55,10 @@ pub fn run<'p>(
     cancellation: &Cancellation,
     observer: &(dyn Fn(Event) + Sync),
 ) -> Result<Results<'p>, Failure> {
-    let runner = Runner {
+    let shared = Shared {
         plan,
         observer,
-        cancellation: cancellation.child(),
+        cancellations: plan.jobs.iter().map(|_| cancellation.child()).collect(),
         audits: Arc::default(),
         started: AtomicUsize::new(0),
         is_rule_noticed: AtomicBool::new(false),
@@ -56,10 +66,19 @@ pub fn run<'p>(
     };
     let reductions = plan.request.exhaustive.reduce;
     if reductions.is_some_and(|reductions| reductions.all_premises) {
-        runner.audits.include_all();
+        shared.audits.include_all();
     }
     let start = Instant::now();
-    let attempt = |(position, job)| Some(runner.attempt(job)?.map(|outcome| (position, outcome)));
+    let runner = |position| Runner {
+        shared: &shared,
+        position,
+        allowed: plan.allowed.with_new_record(),
+    };
+    let runners: Vec<_> = (0..plan.jobs.len()).map(runner).collect();
+    let attempt = |(position, job): (usize, _)| {
+        let outcome = runners[position].attempt(job)?;
+        Some(outcome.map(|outcome| (position, outcome)))
+    };
     let jobs = || plan.jobs.iter().enumerate();
 
     let mut outcomes: Vec<(usize, Outcome)> = Vec::new();
@@ -76,46 +95,50 @@ pub fn run<'p>(
         outcomes.push(outcome?);
     }
 
-    for (_, outcome) in &mut outcomes {
-        runner.audit_again(outcome);
+    for (position, outcome) in &mut outcomes {
+        runners[*position].audit_again(outcome);
     }
 
     drop_cut_short(&mut outcomes);
-    let outcomes = outcomes.into_iter().map(|(_, outcome)| outcome);
-    Ok(Results::new(plan, outcomes.collect(), start.elapsed()))
+    let with_record = |(position, outcome): (usize, _)| {
+        let broken = runners[position].allowed.broken();
+        (&plan.jobs[position], outcome, broken)
+    };
+    let outcomes = outcomes.into_iter().map(with_record).collect();
+    Ok(Results::new(plan, outcomes, start.elapsed()))
 }
 
-/// Keeps only the outcome that has decided the run and the verified ones, if some job has decided it.
+/// Keeps only the first outcome that has decided the run and the verified ones before it, if some job has decided it.
 fn drop_cut_short(outcomes: &mut Vec<(usize, Outcome)>) {
-    // If several jobs have ended the run at once, a violation says more than an endless search does.
-    let deciding = outcomes.iter().filter(|(_, outcome)| outcome.decides());
-    let first = deciding.min_by_key(|(_, outcome)| outcome.verdict() != Verdict::Violated);
-    if let Some(&(decisive, _)) = first {
+    if let Some(&(decisive, _)) = outcomes.iter().find(|(_, outcome)| outcome.decides()) {
         outcomes.retain(|(position, outcome)| {
-            *position == decisive || outcome.verdict() == Verdict::Verified
+            *position == decisive
+                || (*position < decisive && outcome.verdict() == Verdict::Verified)
         });
     }
 }
 
 impl Runner<'_> {
-    /// Carries out a job, and stops the others if it decides the run. After a cancellation, it is left out, unless the
+    /// Carries out a job, and stops the later ones if it decides the run. After a cancellation, it is left out, unless the
     /// report needs its outcome.
     fn attempt<'p>(&self, job: &'p Job) -> Option<Result<Outcome<'p>, Failure>> {
-        let is_needed = self.plan.jobs.len() == 1 || matches!(job, Job::Trial(_));
-        if self.cancellation.is_cancelled() && !is_needed {
+        let is_needed = self.shared.plan.jobs.len() == 1 || matches!(job, Job::Trial(_));
+        if self.cancellation().is_cancelled() && !is_needed {
             return None;
         }
 
-        self.started.fetch_add(1, Ordering::Relaxed);
+        self.shared.started.fetch_add(1, Ordering::Relaxed);
         let outcome = catching_panics(|| self.carry_out(job));
-        if outcome.as_ref().map_or(true, Outcome::decides) {
-            self.cancellation.cancel();
+        match &outcome {
+            Ok(outcome) if outcome.decides() => self.stop_jobs_from(self.position + 1),
+            Ok(_) => {}
+            Err(_) => self.stop_jobs_from(0),
         }
         Some(outcome)
     }
 
     fn carry_out<'p>(&self, job: &'p Job) -> Result<Outcome<'p>, Failure> {
-        let allowed = &self.plan.allowed;
+        let allowed = &self.allowed;
         Ok(match job {
             Job::World(job) => Outcome::World(self.explore(job)?.into()),
             Job::Guided(job) => Outcome::Guided(self.sample(job)?.into()),
@@ -146,7 +169,7 @@ impl Runner<'_> {
         let name = job.world.suite().name;
         let mut world = WorldResult {
             job,
-            is_sampled: !self.audits.is_complete(),
+            is_sampled: !self.shared.audits.is_complete(),
             result: self.search(name, &job.world.setup, &job.method),
             control: None,
             main: None,
@@ -161,10 +184,11 @@ impl Runner<'_> {
 
         if let Some((setup, method)) = &job.control
             && result.verdict() == Verdict::Verified
-            && !self.is_rule_noticed.load(Ordering::Relaxed)
+            && !self.shared.is_rule_noticed.load(Ordering::Relaxed)
         {
             let verdict = self.search(name, setup, method)?.verdict();
-            self.is_rule_noticed
+            self.shared
+                .is_rule_noticed
                 .fetch_or(verdict == Verdict::Violated, Ordering::Relaxed);
             world.control = Some(verdict);
         }
@@ -176,7 +200,7 @@ impl Runner<'_> {
             self.tell(Activity::Refuting(check));
             let refutation = check.refute(&result.setup.bounds, &self.stoppable(method))?;
             let main = MainResult::new(check, result, method.engine, &refutation);
-            (self.observer)(Event::Main(&main));
+            (self.shared.observer)(Event::Main(&main));
             world.main = Some(main);
         }
         Ok(world)
@@ -191,7 +215,7 @@ impl Runner<'_> {
         let has_relied =
             |result: &SearchResult| result.report.symmetry > 1 && result.violation.is_none();
         if !(world.is_sampled
-            && self.audits.is_complete()
+            && self.shared.audits.is_complete()
             && world.result.as_ref().is_ok_and(has_relied))
         {
             return;
@@ -211,7 +235,7 @@ impl Runner<'_> {
                 .is_ok_and(|result| result.verdict() == Verdict::Verified)
         });
         if outcome.decides() {
-            self.cancellation.cancel();
+            self.stop_jobs_from(self.position + 1);
         }
     }
 
@@ -231,7 +255,7 @@ impl Runner<'_> {
             self.tell(Activity::Shrinking);
             result.found = Some(search.shrink(first, &|_| true)?);
         } else if let Some(sample) = job.sample.filter(|_| result.covered.stopped_by.is_none()) {
-            let allowed = &self.plan.allowed;
+            let allowed = &self.allowed;
             result
                 .covered
                 .unreached
@@ -253,17 +277,18 @@ impl Runner<'_> {
     /// Searches the world of a rule without it, and with it.
     fn try_rule<'p>(&self, trial: &'p Trial) -> Result<TrialResult<'p>, Failure> {
         let without_rule = self.search(trial.entry.name, &trial.without_rule, &trial.method)?;
-        (self.observer)(Event::WithoutRule(trial, &without_rule));
+        (self.shared.observer)(Event::WithoutRule(trial, &without_rule));
 
         // The first trial that needs a shared search runs it.
         let is_shared = |job: &Job| matches!(job, Job::Trial(other) if is_same_search(&other.with_rule, &trial.with_rule));
         let first_sharing = self
+            .shared
             .plan
             .jobs
             .iter()
             .position(is_shared)
             .unwrap_or_default();
-        let with_rule = self.with_rule[first_sharing].get_or_init(|| {
+        let with_rule = self.shared.with_rule[first_sharing].get_or_init(|| {
             let result = self.search("all rules enabled", &trial.with_rule, &trial.method);
             result.map(Arc::new)
         });
@@ -273,36 +298,45 @@ impl Runner<'_> {
             without_rule,
             with_rule: with_rule.clone()?,
         };
-        (self.observer)(Event::Tried(&result));
+        (self.shared.observer)(Event::Tried(&result));
         Ok(result)
     }
 
     fn search(&self, name: &str, setup: &Setup, method: &Method) -> Result<SearchResult, Failure> {
         let watch = |progress: &_| self.tell(Activity::Exploring(name, progress));
         let setup = Setup {
-            allowed: self.plan.allowed.clone(),
+            allowed: self.allowed.clone(),
             ..setup.clone()
         };
         search(name, setup, &self.stoppable(method), &watch)
     }
 
-    fn tell(&self, activity: Activity) {
-        let started = self.started.load(Ordering::Relaxed);
-        (self.observer)(Event::Working(started, activity));
+    fn cancellation(&self) -> &Cancellation {
+        &self.shared.cancellations[self.position]
     }
 
-    /// Returns a `method` that obeys the cancellation of this run, and shares its sample of audits.
+    fn stop_jobs_from(&self, first: usize) {
+        let later = self.shared.cancellations.iter().skip(first);
+        later.for_each(Cancellation::cancel);
+    }
+
+    fn tell(&self, activity: Activity) {
+        let started = self.shared.started.load(Ordering::Relaxed);
+        (self.shared.observer)(Event::Working(started, activity));
+    }
+
+    /// Returns a `method` that obeys the cancellation of this job, and shares the run's sample of audits.
     fn stoppable(&self, method: &Method) -> Method {
         Method {
-            cancellation: self.cancellation.clone(),
-            audits: Arc::clone(&self.audits),
+            cancellation: self.cancellation().clone(),
+            audits: Arc::clone(&self.shared.audits),
             ..method.clone()
         }
     }
 
     fn stoppable_guided(&self, search: &Guided) -> Guided {
         Guided {
-            allowed: self.plan.allowed.clone(),
+            allowed: self.allowed.clone(),
             method: self.stoppable(&search.method),
             ..search.clone()
         }

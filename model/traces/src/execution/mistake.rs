@@ -12,45 +12,71 @@ use raftlab_actors::{
 use raftlab_core::{Body, Index, Message, Role};
 
 use super::{Execution, Transition};
-use crate::explain::Weight;
+use crate::explain::{Reason, Weight};
 use crate::gallery;
 
 impl Execution {
     /// Marks each step that breaks an internal invariant of the world `setup`, in which this execution takes place, and
     /// violates a `property`. With a disabled rule, the steps have better marks already, and a question has no wrong step.
+    /// A step that breaks only what `setup` allows is no mistake, and gets a remark.
     pub(crate) fn mark_broken_invariants(&mut self, setup: &Setup, property: &Property) {
         if setup.weakening.is_some() || matches!(property.check, Check::Never(_)) {
             return;
         }
-        let is_invariant = |property: &&Property| property.class == Class::Invariant;
-        let with_all_properties = Setup::new(setup.bounds.clone());
-        let invariants: Vec<_> = with_all_properties.judged().filter(is_invariant).collect();
-        let strict = RaftModel::new(Setup {
-            focus: invariants.clone(),
-            allowed: Allowed::default(),
-            unreduced: true,
-            ..setup.clone()
-        });
+        let lenient = Invariants::new(setup, setup.allowed.with_new_record());
+        let strict = Invariants::new(setup, Allowed::default());
 
-        // A server that breaks an invariant halts in the strict model, so each step is taken there on its own.
         for index in 0..self.steps.len() {
-            let before = self.before(index);
-            let Some(after) = strict.next(before, self.steps[index].action.clone()) else {
-                continue;
-            };
-            let mistake = invariants.iter().find_map(|invariant| {
-                invariant.holds(&before.servers()).ok()?;
-                let why = invariant.holds(&after.servers()).err()?;
+            let (before, action) = (self.before(index), &self.steps[index].action);
+            if let Some((invariant, why)) = lenient.broken_by(before, action) {
                 // The ending says what is wrong with the last step.
                 let is_ending = index + 1 == self.steps.len() && invariant.name == property.name;
-                Some(if is_ending {
+                self.steps[index].mistake = Some(if is_ending {
                     "This step breaks an internal invariant.".into()
                 } else {
                     format!("This step breaks an internal invariant: {why}.")
-                })
-            });
-            self.steps[index].mistake = mistake;
+                });
+            } else if let Some((_, why)) = strict.broken_by(before, action) {
+                let remark = Reason::remark(format!("◇ allowed: {why}"));
+                self.steps[index].reasons.push(remark.notable());
+            }
         }
+
+        let broken = lenient.model.setup().allowed.broken().into_iter();
+        self.allowed = broken.filter(|name| setup.allowed.has(name)).collect();
+    }
+}
+
+/// The internal invariants of a world, with a model that checks them.
+struct Invariants {
+    all: Vec<&'static Property>,
+    model: RaftModel,
+}
+
+impl Invariants {
+    fn new(setup: &Setup, allowed: Allowed) -> Invariants {
+        let is_invariant = |property: &&Property| property.class == Class::Invariant;
+        let with_all_properties = Setup::new(setup.bounds.clone());
+        let all: Vec<_> = with_all_properties.judged().filter(is_invariant).collect();
+        let model = RaftModel::new(Setup {
+            focus: all.clone(),
+            allowed,
+            unreduced: true,
+            ..setup.clone()
+        });
+        Invariants { all, model }
+    }
+
+    /// Returns the first invariant that one step breaks and is not allowed to, with the reason. Such a step halts its
+    /// server, so each step of an execution is taken on its own.
+    fn broken_by(&self, before: &State, action: &Action) -> Option<(&'static Property, String)> {
+        let after = self.model.next(before, action.clone())?;
+        self.all.iter().find_map(|invariant| {
+            invariant.holds(&before.servers()).ok()?;
+            let why = invariant.holds(&after.servers()).err()?;
+            let is_allowed = self.model.setup().allowed.excuses(invariant.name);
+            (!is_allowed).then_some((*invariant, why))
+        })
     }
 }
 

@@ -26,6 +26,7 @@ declare -A known_misses=(
 # Correct variants that make some worlds too large for the default `check`. It must stop there, and find nothing.
 declare -A too_large=(
     [variant-4]='announcing each commit multiplies the states'
+    [variant-13]='reads that wait at each follower multiply the states'
 )
 
 mapfile -t all < <(grep -o 'is_planted("[^"]*")' "$patch" | cut -d'"' -f2 | sort -uV)

@@ -36,8 +36,8 @@ pub struct Execution {
     pub describe: fn(&Command) -> (EntryKind, String, Meaning),
     /// True if the bounds allow membership changes. Each step then shows the configuration of its server.
     pub changes_configuration: bool,
-    /// Names of the invariants and obligations that its steps break, and are allowed to.
-    pub allowed: Vec<&'static str>,
+    /// The invariants and obligations that its steps break, and are allowed to. `None` unless broken ones are marked.
+    pub allowed: Option<Vec<&'static str>>,
 }
 
 /// One step of an execution.
@@ -110,7 +110,7 @@ impl Execution {
             steps: Vec::new(),
             describe,
             changes_configuration,
-            allowed: Vec::new(),
+            allowed: None,
         }
     }
 

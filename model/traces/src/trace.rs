@@ -306,7 +306,11 @@ impl Trace {
             .drawn_faults()
             .filter(|faults| *faults != Faults::NONE);
         let found = Execution::of_violation(violation);
-        let allowed = found.allowed.iter().map(|name| (ALLOWED, name.to_string()));
+        let allowed = found
+            .allowed
+            .iter()
+            .flatten()
+            .map(|name| (ALLOWED, name.to_string()));
         let trace = Trace {
             title: format!("The property “{}” is violated.", property.name),
             facts: facts

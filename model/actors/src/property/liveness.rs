@@ -46,7 +46,9 @@ pub use self::long_logs::LongLogs;
 use self::run::Run;
 pub use self::stopwatch::{Stopwatch, timer_name};
 pub use self::table::LIVENESS;
+use self::timeline::Timeline;
 use super::{BrokenGuarantee, CheckResult, NO_PANIC, Property, Tolerates};
+use crate::allowed::Allowed;
 use crate::server::Server;
 
 /// A function that checks the result of a schedule. It receives the servers at the end of each phase.
@@ -154,7 +156,19 @@ impl Schedule {
     /// Runs the schedule as [`holds`](Schedule::holds) does, but also records its events, and checks the guarantees in
     /// each of its steps. That is too slow for a search.
     pub fn run(&self, servers: &[&Server]) -> Sequel {
-        let mut run = Run::observing(servers);
+        self.observe(Timeline::observing(servers), servers)
+    }
+
+    /// Does the same as [`run`](Schedule::run), and marks the first step that breaks an internal invariant about the core's
+    /// steps, unless that is `allowed`.
+    pub fn run_marking(&self, servers: &[&Server], allowed: &Allowed) -> Sequel {
+        let mut timeline = Timeline::observing(servers);
+        timeline.marks_beyond = Some(allowed.clone());
+        self.observe(timeline, servers)
+    }
+
+    fn observe(&self, timeline: Timeline, servers: &[&Server]) -> Sequel {
+        let mut run = Run::recording(timeline);
         let ended = finish_or_panic(&mut run, self.phases, self.goal, servers);
         let panic = ended.clone().err().zip(Property::named(NO_PANIC));
         let panic = panic.map(|(why, guarantee)| BrokenGuarantee { guarantee, why });

@@ -3,7 +3,7 @@
 //! A search or a trace is about one property. But a broken guarantee matters more than a broken invariant or a stuck
 //! cluster, so all guarantees are checked in every step, and in the fair schedule that follows the last one.
 
-use raftlab_actors::{BrokenGuarantee, Check, Class, Event, Property, Sequel, Violation};
+use raftlab_actors::{Allowed, BrokenGuarantee, Check, Class, Event, Property, Sequel, Violation};
 
 use super::{Damage, Execution};
 
@@ -63,7 +63,11 @@ impl Execution {
     /// Checks a `property` after the last step. Its violation is described by the damage to a client, if there is any.
     fn check_end(&self, property: &Property) -> Sequel {
         if let Check::Liveness(schedule) = property.check {
-            return schedule.run(&self.last().servers());
+            let servers = self.last().servers();
+            return match &self.allowed {
+                Some(names) => schedule.run_marking(&servers, &Allowed::new(names.clone())),
+                None => schedule.run(&servers),
+            };
         }
         let failure = self.violation(property).map(|why| match self.damage() {
             Some(Damage::TwoLeaders(_)) | None => why,

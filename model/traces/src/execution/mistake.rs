@@ -42,8 +42,14 @@ impl Execution {
             }
         }
 
-        let broken = lenient.model.setup().allowed.broken().into_iter();
-        self.allowed = broken.filter(|name| setup.allowed.has(name)).collect();
+        let record = &lenient.model.setup().allowed;
+        if let Check::Liveness(schedule) = property.check
+            && *record != Allowed::default()
+        {
+            schedule.run_marking(&self.last().servers(), record);
+        }
+        let broken = record.broken().into_iter();
+        self.allowed = Some(broken.filter(|name| record.has(name)).collect());
     }
 }
 

@@ -16,6 +16,7 @@ use raftlab_core::{
 
 use super::goals::{followers_have_caught_up, last_phase};
 use super::run::Run;
+use super::timeline::Timeline;
 use super::{ELECTION, Length, Phase, UNDER_ONE_LEADER, leader};
 use crate::property::{CheckResult, NO_PANIC};
 use crate::server::Server;
@@ -123,7 +124,7 @@ impl LongLogs {
     /// Says what is wrong if the follower does not catch up, if it is sent more than half of the entries that it had
     /// already, or if the core panics. Before it stands the violated property, and after it the events that lead there.
     pub fn check(&self, without: Option<Rule>) -> Result<(), (&'static str, String, Vec<String>)> {
-        let mut run = Run::with_timeline();
+        let mut run = Run::recording(Timeline::default());
         let (property, why) = match catch_panic(|| self.finish(&mut run, without)) {
             Ok(Ok(())) => return Ok(()),
             Ok(Err(why)) => (LongLogs::PROPERTY, why),

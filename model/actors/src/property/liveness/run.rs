@@ -23,7 +23,7 @@ use super::{
 };
 use crate::open_reads::OpenReads;
 use crate::passed::{Case, settings};
-use crate::property::{BrokenGuarantee, CheckResult};
+use crate::property::{BrokenGuarantee, CheckResult, CoreStep};
 use crate::server::Server;
 use crate::snapshot::{self, Received};
 
@@ -142,18 +142,10 @@ impl Host {
 }
 
 impl Run {
-    /// Returns a run that records its events.
-    pub(super) fn with_timeline() -> Run {
+    /// Returns a run that records its events in this `timeline`.
+    pub(super) fn recording(timeline: Timeline) -> Run {
         Run {
-            timeline: Some(Timeline::default()),
-            ..Run::default()
-        }
-    }
-
-    /// Returns a run from these `servers` that records its events, and checks the guarantees in each step.
-    pub(super) fn observing(servers: &[&Server]) -> Run {
-        Run {
-            timeline: Some(Timeline::observing(servers)),
+            timeline: Some(timeline),
             ..Run::default()
         }
     }
@@ -601,7 +593,10 @@ impl Run {
             open_reads,
             ..
         } = &mut self.hosts[position];
-        let before = self.timeline.is_some().then(|| driver.raft().clone());
+        let before = self
+            .timeline
+            .is_some()
+            .then(|| (driver.raft().clone(), input.clone()));
         let read = OpenReads::asked_in(&input);
         if let (Some(timeline), Some(read)) = (&mut self.timeline, read) {
             timeline.note_read(driver.raft().id(), read);
@@ -610,12 +605,18 @@ impl Run {
             if let Some(id) = read.filter(|_| OpenReads::is_accepted(effects)) {
                 open_reads.open(id);
             }
+            if let (Some(timeline), Some((before, input))) = (&mut self.timeline, &before) {
+                timeline.note_core_step(
+                    now.0,
+                    &CoreStep::new(Some((before, input)), now, raft, effects),
+                );
+            }
             if let Some(stopwatch) = stopwatch {
                 stopwatch.note_step(now, raft, &effects.restart);
             }
         });
 
-        if let (Some(timeline), Some(before)) = (&mut self.timeline, before) {
+        if let (Some(timeline), Some((before, _))) = (&mut self.timeline, before) {
             timeline.note_step(self.now, &before, driver.raft());
         }
     }

@@ -6,7 +6,9 @@ use raftlab_core::{Apply, Driver, Raft, ReadId, Role, ServerId, Term};
 
 use super::repeats::Repeats;
 use super::{MS, Phase, Timeouts};
+use crate::allowed::Allowed;
 use crate::property::guarantees::{BrokenGuarantee, Observer};
+use crate::property::{CoreStep, PROPERTIES, broken_interface};
 use crate::server::Server;
 
 /// The events of a run. Each kind of event at a server gets one line per phase, which counts its repetitions.
@@ -23,6 +25,8 @@ pub(super) struct Timeline {
     for_ever: Vec<String>,
     /// `None` unless the guarantees are checked.
     observer: Option<Observer>,
+    /// What a step may break without a mark. `None` if no further step is to be marked.
+    pub marks_beyond: Option<Allowed>,
 }
 
 #[derive(Clone, Hash)]
@@ -64,6 +68,21 @@ impl Timeline {
                 at_us,
                 format!("a step of {id} violates “{}”", guarantee.name),
             );
+        }
+    }
+
+    /// Marks a `step` of the core if it is the first to break an internal invariant.
+    pub fn note_core_step(&mut self, at_us: u64, step: &CoreStep) {
+        let Some(allowed) = &self.marks_beyond else {
+            return;
+        };
+        let properties: Vec<_> = PROPERTIES.iter().collect();
+        if let Some(broken) = broken_interface(&properties, allowed, step, &mut None) {
+            self.push(
+                at_us,
+                format!("⚠ a step breaks an internal invariant: {}", broken.why),
+            );
+            self.marks_beyond = None;
         }
     }
 

@@ -104,7 +104,9 @@ fn a_changed_core_gets_a_glance_and_then_the_cheap_and_wide_searches_in_turns() 
         _ => "other",
     };
     let names: Vec<_> = changed.jobs[1..].iter().map(name).collect();
-    assert_eq!(names[..3], ["one-server", "series", "mixes"]);
+    let after_series = names.iter().position(|name| *name != "series").unwrap();
+    assert!(!names[after_series..].contains(&"series"));
+    assert_eq!(names[after_series..][..2], ["one-server", "mixes"]);
     let last_of_one_server = names.iter().rposition(|name| *name == "one-server");
     assert!(last_of_one_server < names.iter().position(|name| *name == "election"));
 

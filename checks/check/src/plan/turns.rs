@@ -31,6 +31,8 @@ type Group = (Round, &'static str);
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Round {
     Glance,
+    /// All of them together take as long as one sample of one server.
+    Series,
     CheapAndWide,
     Others,
 }
@@ -42,10 +44,10 @@ fn group(job: &Job) -> Group {
         Job::World(job) => {
             let suite = job.world.suite().name;
             let keeps_leader = job.world.setup.bounds.max_term == 1;
-            if suite == series::NAME || (suite == mixes::NAME && keeps_leader) {
-                (Round::CheapAndWide, suite)
-            } else {
-                (Round::Others, suite)
+            match suite {
+                series::NAME => (Round::Series, suite),
+                mixes::NAME if keeps_leader => (Round::CheapAndWide, suite),
+                _ => (Round::Others, suite),
             }
         }
         Job::Guided(_) | Job::Question(..) => (Round::Others, "samples"),

@@ -270,9 +270,14 @@ impl<'a> Planner<'a> {
     fn search_beside_precedent(&mut self, rng: &mut Rng) -> Option<(Bounds, Strategy)> {
         let work = self.covered.work;
         let is_due = 2 * self.precedent_work <= work && 2 * work < self.guided.budget;
-        let precedent = self.precedent.as_ref().filter(|_| is_due)?;
-        let suspect = self.suspect(rng).filter(|_| rng.one_in(2));
-        let lead = suspect.map_or(precedent, |(_, lead)| lead);
+        // Without a precedent, the mistakes may still be those of a new design. A disabled rule is the only mistake.
+        let is_of_edit = self.guided.weakening.is_none() && !self.mistakes.is_empty();
+        if !is_due || !(self.precedent.is_some() || is_of_edit) {
+            return None;
+        }
+        let is_later = self.precedent.is_none() || rng.one_in(2);
+        let suspect = self.suspect(rng).filter(|_| is_later);
+        let lead = suspect.map(|(_, lead)| lead).or(self.precedent.as_ref())?;
 
         let mut drawn = worlds::beside(&lead.bounds, rng);
         worlds::aim_at_stale_reads(&mut drawn, rng);

@@ -171,6 +171,26 @@ def measure_stuck(check: Path, seed: int, _budget: int) -> tuple[str, bool]:
     return f"{found(results)} of {len(results)} found", 10 * found(results) >= 9 * len(results)
 
 
+def measure_plain(check: Path, seed: int, _budget: int) -> tuple[str, bool]:
+    """Runs plain `check` on the unsafe and the stuck changes. It has one thread, so its seconds are CPU seconds."""
+
+    def first_and_damage(case: Case) -> tuple[float, float | None]:
+        report = report_of(check, ["--threads", "1"], case.name, seed, case.name)
+        # Without a second search, the first violation is that of a guarantee.
+        damage = report["damage"] or {"ending": "guarantee broken"}
+        is_shown = report["verdict"] == "VIOLATED" and damage["ending"] in ("guarantee broken", "cluster stuck")
+        second = damage["search"]["seconds"] if damage.get("trace") and "search" in damage else 0
+        print(f"  {case.name:30} {report['seconds']:6.1f} s + {second:5.1f} s  {damage['ending']}", flush=True)
+        return report["seconds"], report["seconds"] + second if is_shown else None
+
+    cases = planted(r"change-\d+ +Unsafe(?!, rarely found)|stuck-")
+    with ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:
+        firsts, damages = zip(*pool.map(first_and_damage, cases))
+    shown = [seconds for seconds in damages if seconds is not None]
+    medians = f"median {statistics.median(firsts):.2f} s to the first violation, and {statistics.median(shown):.2f} s to the damage"
+    return f"{len(shown)} of {len(cases)} shown, {medians}", len(shown) >= len(cases) - 1
+
+
 def measure_questions(check, seed, _budget):
     answered = 0
     for number, question in enumerate(QUESTIONS, 1):
@@ -196,6 +216,7 @@ GROUPS = {
     "five-servers": measure_five_servers,
     "rarely-found": measure_rarely_found,
     "stuck": measure_stuck,
+    "plain": measure_plain,
     "questions": measure_questions,
     "safe": measure_safe,
     "other-rules": measure_other_rules,

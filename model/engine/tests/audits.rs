@@ -180,7 +180,9 @@ fn a_flaw_in_one_rare_message_is_noticed_late_in_a_run() {
 fn a_later_search_repeats_few_steps_unless_all_are_audited() {
     let runs = |sample| {
         let clocks = Clocks::with(Flaw::None);
-        explore(&clocks).audits(sample).run().expect("a report");
+        // Two threads may compute the same step at once.
+        let search = explore(&clocks).audits(sample).threads(1);
+        search.run().expect("a report");
         clocks.timeouts()
     };
     let complete = used_sample();

@@ -236,7 +236,7 @@ impl Question {
         let was_error = is_error(&found.violation);
         let Found { bounds, violation } =
             guided.shrink(found, &|other| is_error(other) == was_error)?;
-        self.found(bounds, violation)
+        self.found(bounds, &violation)
     }
 
     /// Searches all states of a `world` for a shortest example. Only its bounds and its disabled rule count.
@@ -252,7 +252,7 @@ impl Question {
         };
         let mut result = guided.search_one_world(world.bounds.clone(), method)?;
         if let Some(violation) = result.violation.take() {
-            return self.found(world.bounds.clone(), violation);
+            return self.found(world.bounds.clone(), &violation);
         }
 
         let has_panicked = !result.reached.is_empty();
@@ -264,10 +264,10 @@ impl Question {
     fn found<Searched>(
         &self,
         bounds: Bounds,
-        violation: Violation,
+        violation: &Violation,
     ) -> Result<Answer<Searched>, Failure> {
         let unexplained = || Failure::internal("the example does not answer the question");
-        let execution = Execution::of_violation(&violation);
+        let execution = Execution::of_violation(violation);
         Ok(Answer::Found(Box::new(Example {
             bounds,
             explanation: self.explain(&execution).ok_or_else(unexplained)?,

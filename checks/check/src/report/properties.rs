@@ -1,5 +1,6 @@
 //! The result for each property in one world, and the gaps in the search's coverage.
 
+use raftlab_actors::Violation;
 use raftlab_actors::budgets::UnreachedBound;
 use raftlab_actors::main_properties::SINGLE_STEP_MEMBERSHIP;
 use raftlab_actors::witness::READ_AFTER_WRITE;
@@ -157,7 +158,7 @@ pub(super) fn json(result: &SearchResult) -> Value {
             "kind": if property.is_liveness() { "liveness" } else { "always" },
             "violated": violation.is_some(),
             "exercised": result.has_exercised(property),
-            "depth": violation.map(|violation| violation.steps()),
+            "depth": violation.map(Violation::steps),
         })
     };
     let of_situation = |&(name, depth): &(&str, Option<usize>)| {

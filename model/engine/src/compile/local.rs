@@ -272,7 +272,7 @@ impl<S: System + ?Sized> Local<S> {
             }
             Event::Recover => after.crashed = false,
             Event::Choose(key, index) => {
-                drop(Arc::make_mut(&mut after.choices).remove(self.choice(key, index).0))
+                Arc::make_mut(&mut after.choices).remove(self.choice(key, index).0);
             }
             Event::Enter(term) => after.current_term = Some(term),
         }

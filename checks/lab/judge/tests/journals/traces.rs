@@ -10,7 +10,7 @@ use raftlab_core::{
     Batch, Command, DiskIo, Durable, Input, ReadId, Rule, ServerId, Snapshot, Time, Timer,
 };
 use raftlab_judge::journals::{IncarnationId, Options, When, when};
-use raftlab_traces::execution::{self, Execution};
+use raftlab_traces::execution::Execution;
 use raftlab_traces::gallery;
 use raftlab_traces::trace::Trace;
 
@@ -171,8 +171,8 @@ fn record(name: &str, execution: &Execution, bounds: &Bounds, rule: Rule) -> (Pa
     }
     for (index, step) in execution.steps.iter().enumerate() {
         if let Some((id, event)) = &step.at {
-            let before = execution::server(execution.before(index), *id);
-            let after = execution::server(&step.after, *id);
+            let before = execution.before(index).server(*id);
+            let after = step.after.server(*id);
             replay.replay_event(*id, event, before, after);
         }
     }

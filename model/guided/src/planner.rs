@@ -237,12 +237,14 @@ impl<'a> Planner<'a> {
                 None if is_deep => worlds::deep(rng),
                 None => worlds::fresh(rng),
             };
+
             if self.guided.probing.is_goal {
                 worlds::aim_at_progress(&mut drawn, rng);
             }
             if self.guided.looks_for_stale_reads() {
                 worlds::aim_at_stale_reads(&mut drawn, rng);
             }
+
             let first_world = self.unfinished_first_world().filter(|_| rng.one_in(2));
             if let Some(bounds) = first_world.cloned().or_else(|| self.completed(drawn))
                 && bounds.allowed_features().contains(steps.wanted)

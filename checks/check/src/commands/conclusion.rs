@@ -12,15 +12,15 @@ use super::show::show;
 use crate::plan::{FollowUp, Gravity, Plan, Stage};
 use crate::run::{Deviation, Results};
 
-/// All that the searches of a command have found.
+/// The findings of all searches of a command.
 pub(super) struct Conclusion<'p> {
     /// The first results, or those of the remaining searches if these have a violation.
     pub results: Results<'p>,
     /// Path of their counterexample.
     pub trace: Option<PathBuf>,
-    /// What clients would notice of their violation, unless it is that of a guarantee.
+    /// The damage to clients. `None` without a violation, or if that is one of a guarantee.
     pub damage: Option<DamageReport>,
-    /// All that was broken or missed, if the command offers to allow it.
+    /// Deviations that the command offers to allow.
     pub to_offer: Vec<Deviation>,
     /// True if the limit on states has stopped a world.
     pub is_too_large: bool,

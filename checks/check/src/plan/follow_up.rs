@@ -3,7 +3,7 @@
 use super::jobs::Plan;
 use crate::cli::Name;
 
-/// What the searches of a command have shown so far, as far as that decides the next one.
+/// The facts about the searches so far that decide the next one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Standing {
     /// The gravest thing that was found.
@@ -14,7 +14,7 @@ pub struct Standing {
     pub jobs: Stage,
 }
 
-/// What a violation means for clients, the mildest first.
+/// The harm of a violation to clients, the mildest first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Gravity {
     /// There is no violation.
@@ -29,27 +29,27 @@ pub enum Gravity {
     Guarantee,
 }
 
-/// How far some searches have come.
+/// The progress of a group of searches.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Stage {
-    /// They have not begun, or a violation has cut them short.
+    /// The searches have not begun, or a violation has cut them short.
     Open,
-    /// They have ended early, and are not tried again.
+    /// The searches have ended early, and are not tried again.
     Stopped,
-    /// They have done all their work.
+    /// The searches have done all their work.
     Finished,
 }
 
 /// The next thing that a command does.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FollowUp {
-    /// It runs [`Plan::damage`].
+    /// Run [`Plan::damage`].
     Damage,
-    /// It runs [`Plan::remaining`].
+    /// Run [`Plan::remaining`].
     Remaining,
-    /// It ends, and offers to allow what was broken or missed.
+    /// End, and offer to allow what was broken or missed.
     Offer,
-    /// It ends.
+    /// End without an offer.
     End,
 }
 

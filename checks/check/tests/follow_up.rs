@@ -120,7 +120,7 @@ fn the_first_violation_does_not_depend_on_the_number_of_threads() {
     // The first world has the violation, but most others show it sooner.
     let mut plan = plan("check run mixes --without majority-commits", &[]);
     let slow = self::plan(
-        "check run --servers 5 --max-term 3 --without commit-own-term --property current-term-commit-rule",
+        "check run --max-term 4 --max-commands 0 --without commit-own-term --property current-term-commit-rule",
         &[],
     );
     plan.jobs.insert(0, slow.jobs[0].clone());
@@ -130,7 +130,7 @@ fn the_first_violation_does_not_depend_on_the_number_of_threads() {
         plan.workers = workers;
         results(&plan).precedent().unwrap().bounds
     });
-    assert_eq!((alone.servers, &alone), (5, &together));
+    assert_eq!((alone.max_term, &alone), (4, &together));
 }
 
 #[test]

@@ -75,7 +75,7 @@ pub(crate) struct Offer {
     pub reasons: Vec<Reason>,
 }
 
-/// What one name in an [`Offer`] stands for, and where that was seen.
+/// The statement and the evidence for one name in an [`Offer`].
 #[derive(Serialize)]
 pub(crate) struct Reason {
     pub name: &'static str,

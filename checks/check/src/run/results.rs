@@ -38,7 +38,7 @@ pub struct Results<'p> {
     pub trials: Vec<TrialResult<'p>>,
     /// The question with its answer, if the plan has one.
     pub answer: Option<(Question, Answer<Covered>)>,
-    /// All that was broken or missed, whether it is allowed or not.
+    /// Properties, obligations and witnesses that were broken or missed, whether they are allowed or not.
     pub deviations: Vec<Deviation>,
     /// True if the run has ended before all its jobs were done.
     pub is_cut_short: bool,

@@ -15,7 +15,7 @@ pub struct MixEvent {
     /// Situations that it leads to, whatever else happens in its world.
     pub witnesses: &'static [&'static Witness],
     /// The worlds in which it happens again and again: the fewest servers on which it does something, with each of its
-    /// settings. Each has the number of times that fit into about 3,000 states, up to 8.
+    /// settings. Each has a number of times, up to 8, with which the world stays below 6,000 states.
     pub series: &'static [(&'static str, u32)],
 }
 

@@ -3,19 +3,23 @@
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{Read, Write};
-use std::net::{TcpListener, TcpStream, UdpSocket};
+use std::net::TcpStream;
 use std::os::unix::process::CommandExt;
 use std::path::PathBuf;
 use std::process::{Child, Command, Output, Stdio};
-use std::sync::Mutex;
+use std::sync::{LazyLock, Mutex};
 use std::time::{Duration, Instant};
 
+use raftlab::live::processes::ports::Ports;
 use serde_json::{Value, json};
 
 use crate::support::{all_output, fresh_dir};
 
 /// Timeout of each wait.
 const TIMEOUT: Duration = Duration::from_secs(40);
+
+/// Number of lines of each log that a failed test prints.
+const LOG_LINES_SHOWN: usize = 15;
 
 /// Ports of one machine.
 #[derive(Clone, Copy, Debug)]
@@ -31,20 +35,11 @@ pub struct Shell {
     jobs: BTreeMap<String, Child>,
 }
 
-/// Returns machines whose ports are free, and that no other test has got.
+/// Returns machines whose ports are free. They stay reserved, so that no other test takes those of a stopped server.
 pub fn machines(count: usize) -> Vec<Machine> {
-    // Below the ports that the kernel gives to outgoing connections, so that a stopped server finds its own free again.
-    static NEXT_PORT: Mutex<u32> = Mutex::new(0);
-    let mut next = NEXT_PORT.lock().unwrap();
-    let mut free_port = || loop {
-        *next += 1;
-        let port = u16::try_from(12_000 + (std::process::id() * 200 + *next) % 18_000).unwrap();
-        if TcpListener::bind(("127.0.0.1", port)).is_ok()
-            && UdpSocket::bind(("127.0.0.1", port)).is_ok()
-        {
-            return port;
-        }
-    };
+    static PORTS: LazyLock<Mutex<Ports>> = LazyLock::new(Mutex::default);
+    let mut ports = PORTS.lock().unwrap();
+    let mut free_port = || ports.take().unwrap().port();
     (0..count)
         .map(|_| Machine {
             peer: free_port(),
@@ -242,8 +237,15 @@ impl Shell {
 
 impl Drop for Shell {
     fn drop(&mut self) {
+        let running: Vec<_> = self.jobs.keys().cloned().collect();
         self.kill_all();
         if std::thread::panicking() {
+            for name in running {
+                let log = self.log(&name);
+                let lines: Vec<_> = log.lines().collect();
+                let last = &lines[lines.len().saturating_sub(LOG_LINES_SHOWN)..];
+                println!("the log of {name} ends with:\n{}", last.join("\n"));
+            }
             println!("the logs are in {}", self.dir.display());
         } else {
             let _ = fs::remove_dir_all(&self.dir);

@@ -5,17 +5,15 @@ mod ask;
 mod checkpoint;
 mod conclusion;
 mod context;
-mod damage;
+mod evidence;
 mod explore;
 mod interrupts;
 mod list;
 mod logs;
 mod offer;
-mod one_server;
 mod prove;
 mod replay;
 mod run;
-mod show;
 mod weaken;
 
 use clap::CommandFactory;
@@ -26,8 +24,8 @@ use raftlab_terminal::{WriteOut, help, random_seed};
 
 use self::context::Context;
 use self::interrupts::Interrupts;
-use crate::cli::{ASK_GUIDE, Cli, Command, Name};
-use crate::report::text::verdict_line;
+use crate::cli::{ASK_GUIDE, Cli, Command};
+use crate::render::text::verdict_line;
 use crate::request::{Request, Task};
 
 /// Runs the command from the command line, and returns the exit code.
@@ -73,15 +71,13 @@ fn search(request: &Request, context: &Context) -> Result<u8, Failure> {
 
     let plan = &context.plan(request)?;
     let _claim = checkpoint::claim(plan)?;
-    match (&request.task, &request.start.name) {
-        (Task::Plain, _) => run::plain(plan, context),
-        (Task::Run, Some(Name::OneServer)) => one_server::run(plan, context),
-        (Task::Run, _) => run::run(plan, context),
-        (Task::Weaken { write, gallery, .. }, _) => {
+    match &request.task {
+        Task::Plain | Task::Run => run::run(plan, matches!(request.task, Task::Plain), context),
+        Task::Weaken { write, gallery, .. } => {
             weaken::weaken(plan, write.then_some(gallery), context)
         }
-        (Task::Ask(asked), _) => ask::ask(plan, asked, context),
-        (Task::Explore { address, at }, _) => {
+        Task::Ask(asked) => ask::ask(plan, asked, context),
+        Task::Explore { address, at } => {
             explore::explore(plan, address, at.as_deref(), context).map(|()| exit::OK)
         }
     }

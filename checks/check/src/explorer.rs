@@ -24,6 +24,7 @@ use raftlab_common::{Failure, Verdict};
 use raftlab_engine::{Limit, Progress};
 use raftlab_search::Cancellation;
 use raftlab_traces::browse;
+use raftlab_traces::gallery::counted_states;
 use serde::Serialize;
 use serde_json::json;
 
@@ -33,7 +34,7 @@ use self::question::{Asked, Outcome};
 use self::world::Answered;
 pub use self::world::World;
 use crate::plan::Plan;
-use crate::report::summary;
+use crate::report::verdict;
 use crate::run::{Activity, Event, run};
 
 /// Maximum duration of the search that starts by itself when a page opens.
@@ -69,6 +70,8 @@ struct Status {
     model: String,
     state_count: u64,
     unique_state_count: u64,
+    /// The states so far, as `check run` prints them.
+    states: String,
     max_depth: u32,
     properties: Vec<properties::Row>,
     /// Text that the page shows as the progress.
@@ -359,6 +362,7 @@ fn search(tab: &Tab, plan: &Plan, cancellation: &Cancellation) {
         let mut status = status.lock();
         status.state_count = progress.generated;
         status.unique_state_count = progress.states;
+        status.states = counted_states(progress.states, progress.states);
         status.max_depth = progress.depth;
         status.progress_text = "searching".into();
     };
@@ -369,7 +373,7 @@ fn search(tab: &Tab, plan: &Plan, cancellation: &Cancellation) {
     });
     let outcome = results.and_then(|mut results| {
         let verdict = results.verdict();
-        let explanation = summary::explanation(&results);
+        let explanation = verdict::explanation(&results);
         Ok((results.worlds.swap_remove(0).result?, verdict, explanation))
     });
 
@@ -388,6 +392,7 @@ fn search(tab: &Tab, plan: &Plan, cancellation: &Cancellation) {
         }
     };
 
+    status.states = counted_states(result.report.progress.states, result.report.full_states);
     status.properties = properties::rows(world, Some(&result), verdict);
     status.done = matches!(verdict, Verdict::Verified | Verdict::Vacuous);
     status.doubt = (verdict == Verdict::Vacuous).then_some(explanation);

@@ -1,9 +1,9 @@
 //! The program `check`, which explores every reachable state of small Raft clusters. A command that searches passes
-//! through four stages, of which none imports a later one:
+//! through five stages, of which none imports a later one:
 //!
 //! ```text
-//! arguments ─▶ request ─▶ plan ─▶ results ─▶ text, JSON, page
-//!   cli         request    plan     run        report
+//! arguments ─▶ request ─▶ plan ─▶ results ─▶ report ─▶ text, JSON, page
+//!   cli         request    plan     run        report     render
 //! ```
 //!
 //! `commands` leads each command through them, and prints. `explorer` is the web server behind stateright's Explorer.
@@ -12,6 +12,7 @@ pub mod cli;
 mod commands;
 mod explorer;
 pub mod plan;
+mod render;
 pub mod report;
 pub mod request;
 pub mod run;
@@ -40,7 +41,7 @@ pub fn main(arguments: Vec<OsString>) -> ExitCode {
             None => error.exit(),
         },
     };
-    console::log_to_stderr(&cli.common);
+    console::log_to_stderr(&cli.common, &["off", "warn", "info", "debug"]);
 
     commands::dispatch(&cli).map_or_else(|failure| report_failure(&failure), ExitCode::from)
 }

@@ -25,18 +25,7 @@ fn an_allowed_invariant_may_break_but_the_others_may_not() {
 }
 
 #[test]
-fn the_verdict_lists_what_was_allowed_and_what_was_not_needed() {
-    let verdict = |command: &str| {
-        let text = String::from_utf8(run("allow-verdict", command).stdout).unwrap();
-        let (_, verdict) = text.split_once("VERDICT").unwrap();
-        verdict.split_whitespace().collect::<Vec<_>>().join(" ")
-    };
-    assert_eq!(
-        verdict("run --max-term 1 --no-damage-search --allow one-vote-per-term"),
-        "VERIFIED no violation in any state of this world. Allowed, but not needed in this run: one-vote-per-term. \
-         The search for the damage was skipped"
-    );
-
+fn the_report_says_that_an_allowance_was_needed() {
     let (_, report) = json_report(
         "allow-verdict",
         &format!("{CHANGED} --allow needed-entries-are-kept"),

@@ -168,23 +168,6 @@ fn bounds_alone_define_one_world() {
 }
 
 #[test]
-fn a_users_world_passes_and_says_what_it_has_not_covered() {
-    let output = line("run --servers 2 --max-term 9 --max-timeouts 1 --max-compactions 7");
-    assert_eq!(exit(&output), 0);
-
-    let text = stdout(&output);
-    for phrase in [
-        "– Leader Completeness",
-        "– single-step membership",
-        "terms <= 9 was never reached",
-        "compactions <= 7 was never reached (at most 3)",
-        "heartbeats",
-    ] {
-        assert!(text.contains(phrase), "{phrase}: {text}");
-    }
-}
-
-#[test]
 fn counterexamples_are_known_by_name() {
     assert_eq!(exit(&line("replay figure-8")), 0);
 }
@@ -550,18 +533,6 @@ fn seven_servers_are_searched_without_symmetry_reduction() {
 }
 
 #[test]
-fn verbose_output_has_tables_of_levels_and_actions() {
-    let output = check(
-        "verbose",
-        &[&SMALL[..], &["-v", "--color", "never"]].concat(),
-    );
-    let text = stdout(&output);
-    for head in ["depth", "generated", "enabled", "first depth", "deliver"] {
-        assert!(text.contains(head), "{head}: {text}");
-    }
-}
-
-#[test]
 fn weaken_finds_the_shortest_counterexample() {
     let output = check("weaken", &["weaken", "vote-not-persisted", "-w", "json"]);
     let rule = &json(&output)["rules"][0];
@@ -874,13 +845,6 @@ fn liveness_demands_no_commit_that_needs_a_stalled_disk() {
 }
 
 #[test]
-fn only_verified_worlds_count_as_covered() {
-    let output = check("uncovered", &["run", "replaced", "--max-states", "1000"]);
-    assert!(stdout(&output).contains("INCOMPLETE"));
-    assert!(!stdout(&output).contains("covers "));
-}
-
-#[test]
 #[ignore = "slow"]
 fn the_default_check_ends_with_one_screen() {
     let mut command = crate::check();
@@ -900,8 +864,10 @@ fn the_default_check_ends_with_one_screen() {
         assert!(readme.contains(without_time), "{line}");
     }
 
-    let page = fs::read_to_string(scratch("default").join("report/index.html")).expect("a report");
-    assert!(page.contains("The four main properties"));
+    // Between the table and the verdict, there are at most four lines.
+    let (_, summary) = screen.split_once("duplicated.\n").expect("a table");
+    assert!(summary.lines().count() <= 5, "{summary}");
+    crate::agreement::assert_agree(&screen, &scratch("default").join("report"));
 }
 
 #[test]

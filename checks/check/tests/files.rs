@@ -40,7 +40,7 @@ pub fn check_in(dir: &Path, arguments: &str) -> std::process::Output {
 /// Starts a search that is too large to end, and waits until it has begun.
 fn start_long_search(dir: &Path, options: &str) -> Child {
     let mut search = crate::check()
-        .args(words("run --servers 5 --threads 1 --for 1m -v"))
+        .args(words("run --servers 5 --threads 1 --for 1m -vv"))
         .args(words(options))
         .current_dir(dir)
         .stderr(Stdio::piped())

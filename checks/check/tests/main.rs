@@ -1,5 +1,6 @@
 //! The integration tests of `check`.
 
+mod agreement;
 mod allow;
 mod ask;
 mod claims;
@@ -18,6 +19,7 @@ mod readme;
 mod replay;
 mod report;
 mod search;
+mod transcripts;
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};

@@ -95,7 +95,7 @@ fn a_broken_obligation_is_named() {
         "commit-own-term",
         "--no-damage-search",
     ]);
-    let last_row = report["rows"].as_array().and_then(|rows| rows.last());
+    let last_row = report["steps"].as_array().and_then(|rows| rows.last());
     assert_eq!(
         (exit, last_row.expect("a row")["broken"][0].as_str()),
         (12, Some("commit-own-term"))

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use raftlab_actors::{Class, Property};
 
 use crate::repository;
+use crate::transcripts::without_times;
 
 /// Returns the Markdown files in a directory and below it.
 fn documents(dir: &Path) -> Vec<PathBuf> {
@@ -43,32 +44,6 @@ fn blocks(readme: &str) -> Vec<(String, String)> {
     console.filter_map(split).collect()
 }
 
-/// Replaces all numbers that depend on the machine by `#`: times, rates, memory and threads.
-fn without_measurements(text: &str) -> Vec<String> {
-    let memory = ["B", "KiB", "MiB", "GiB"];
-    let measured = ["s", "states/s", "bytes"];
-    let line = |line: &str| {
-        let one_unit = |word| {
-            if memory.contains(&word) {
-                "bytes"
-            } else {
-                word
-            }
-        };
-        let words: Vec<&str> = line.split_whitespace().map(one_unit).collect();
-        let word = |at: usize| match words.get(at + 1) {
-            Some(unit) if measured.contains(unit) || unit.starts_with("thread") => "#",
-            _ if words[at].starts_with("thread") => "threads,",
-            _ => words[at],
-        };
-        (0..words.len()).map(word).collect::<Vec<_>>().join(" ")
-    };
-    text.lines()
-        .map(line)
-        .filter(|line| !line.is_empty())
-        .collect()
-}
-
 #[test]
 fn console_blocks_match_the_output() {
     let blocks = blocks(
@@ -89,9 +64,16 @@ fn console_blocks_match_the_output() {
         }
 
         let output = run.output().expect("check runs");
-        let printed =
-            without_measurements(&String::from_utf8(output.stdout).expect("stdout is text"));
-        let shown = without_measurements(&shown);
+        let lines = |text: &str| -> Vec<String> {
+            let words = |line: &str| line.split_whitespace().collect::<Vec<_>>().join(" ");
+            let text = without_times(text);
+            text.lines()
+                .map(words)
+                .filter(|line| !line.is_empty())
+                .collect()
+        };
+        let printed = lines(&String::from_utf8(output.stdout).expect("stdout is text"));
+        let shown = lines(&shown);
 
         // A block shows the first lines of the output. Those after a line with `…` are its last ones.
         let mut parts = shown.splitn(2, |line| line == "…");

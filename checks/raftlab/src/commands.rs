@@ -150,7 +150,7 @@ pub fn main() -> Result<u8, Failure> {
     let Cli { command, common } =
         Cli::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
     common.refuse_unused(command.uses())?;
-    console::log_to_stderr(&common);
+    console::log_to_stderr(&common, &["off", "info", "debug"]);
 
     let common = &common;
     let console = &Console::new(common);

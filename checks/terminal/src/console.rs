@@ -25,6 +25,7 @@ use crate::{Color, Common};
 #[derive(Debug)]
 pub struct Console {
     quiet: bool,
+    verbose: u8,
     color: bool,
     /// True if progress is a status line that overwrites itself.
     has_status_line: bool,
@@ -64,10 +65,16 @@ impl Console {
         let has_status_line = !common.quiet && std::io::stderr().is_terminal();
         Console {
             quiet: common.quiet,
+            verbose: common.verbose,
             color,
             has_status_line,
             shown: Mutex::new(Instant::now()),
         }
+    }
+
+    /// Returns whether the user has asked for more details.
+    pub fn is_verbose(&self) -> bool {
+        self.verbose > 0
     }
 
     /// Shows the progress that `describe` returns, unless some was shown a moment ago. The next output replaces it.
@@ -166,9 +173,9 @@ impl Drop for Console {
     }
 }
 
-/// Writes log messages to stderr, as selected with `RUST_LOG`, `-v` or `-vv`.
-pub fn log_to_stderr(common: &Common) {
-    let default = ["off", "info", "debug"][usize::from(common.verbose.min(2))];
+/// Writes log messages to stderr, as selected with `RUST_LOG`. Without it, `levels` has the level for each number of `-v`.
+pub fn log_to_stderr(common: &Common, levels: &[&str]) {
+    let default = levels[usize::from(common.verbose).min(levels.len() - 1)];
     let asked = std::env::var("RUST_LOG")
         .ok()
         .and_then(|filter| filter.parse::<Targets>().ok());

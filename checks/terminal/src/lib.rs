@@ -48,7 +48,7 @@ pub struct Common {
     pub quiet: bool,
     /// Print more details
     ///
-    /// This also writes a log to stderr. `RUST_LOG` selects what is logged.
+    /// Repeat it for a longer log on stderr. `RUST_LOG` selects what is logged.
     #[arg(short, long, global = true, action = clap::ArgAction::Count)]
     pub verbose: u8,
     /// When to use colors. The default respects `NO_COLOR`

@@ -13,8 +13,8 @@ use raftlab_core::{
 };
 use serde::Serialize;
 
+use crate::kind::Kind;
 use crate::listed::listed;
-use crate::meters::Kind;
 
 /// Limits of a search: the size of its world, how often each event may happen in one execution, at all servers
 /// together, and the features of the servers.

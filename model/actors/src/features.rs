@@ -15,7 +15,7 @@ pub use self::events::MixEvent;
 pub use self::variants::{SHORTEST_LEASE, Variant};
 use crate::bounds::{Bounds, Disk, NetworkKind};
 use crate::event::{Event, Fault, Reconfiguration, Tick};
-use crate::meters::Kind;
+use crate::kind::Kind;
 use crate::server::Server;
 #[allow(clippy::wildcard_imports, reason = "the table uses many witnesses")]
 use crate::witness::*;

@@ -22,7 +22,7 @@
 //!
 //! | file | contents |
 //! |---|---|
-//! | `event.rs` | the events: messages, timers, client requests, faults |
+//! | `event.rs`, `kind.rs` | the events: messages, timers, client requests, faults; their kinds |
 //! | `server.rs` | the state of a server: core, disk, ghost variables |
 //! | `adapter.rs`, `adapter/` | one step of a server: the host around the core's `Driver`, and the stateright actor around it |
 //! | `state.rs` | the state of the whole cluster, and the stateright model |
@@ -41,7 +41,8 @@
 //! | `coverage.rs` | sets of those features, and the situations that are worth looking for in a world |
 //! | `weakening.rs`, `host_bug.rs` | ways to break Raft on purpose, which show that the properties can fail |
 //! | `dead.rs`, `symmetry.rs`, `term_order.rs` | three reductions of the state space; `adapter/shortcuts.rs` has two more |
-//! | `violation.rs`, `meters.rs` | the result of a search that finds something; counters of a search |
+//! | `violation.rs` | the result of a search that finds something |
+//! | `meters.rs`, `occasion.rs` | the counters of a search; the cells in which they count actions |
 //!
 //! # Ghost variables
 //!
@@ -68,9 +69,11 @@ mod dead;
 mod event;
 pub mod features;
 mod host_bug;
+mod kind;
 mod listed;
 pub mod main_properties;
 mod meters;
+pub mod occasion;
 mod open_reads;
 mod passed;
 mod property;
@@ -95,7 +98,8 @@ pub use dead::{Kept, Lifetime};
 pub use event::{Action, Event, Fault, Label, Reconfiguration, Sent, Tick};
 pub use features::{Evidence, TakenStep};
 pub use host_bug::{HostBug, replaces};
-pub use meters::{Counters, Kind, MessageKinds};
+pub use kind::Kind;
+pub use meters::{Counters, MessageKinds};
 pub use passed::Case;
 pub use property::{
     BrokenGuarantee, CLAIMS, COMPACTION, Check, CheckResult, Class, CoreStep, DERIVED_STATE,

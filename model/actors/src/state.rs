@@ -25,7 +25,9 @@ use crate::bounds::{Bounds, Disk, NetworkKind};
 use crate::budgets::{self, UnreachedBound};
 use crate::dead::Kept;
 use crate::event::{Action, Event, Label, Sent};
-use crate::meters::{Counters, Kind, MessageKinds};
+use crate::kind::Kind;
+use crate::meters::{Counters, MessageKinds};
+use crate::occasion::Occasion;
 use crate::property::{COMPACTION, Check, MEMBERSHIP, PROPERTIES, Property, SESSIONS, Tolerates};
 use crate::server::Server;
 use crate::stable;
@@ -513,6 +515,21 @@ impl RaftModel {
         output
     }
 
+    /// Returns whether stateright takes `action` as a step, although its server neither changes nor sends anything. It does
+    /// so with a fault, and with the first message of a queue.
+    fn is_idle_step(&self, state: &State, action: &Action) -> bool {
+        let is_always_step = match action {
+            ActorModelAction::Deliver { .. } => self.setup.bounds.network == NetworkKind::Ordered,
+            _ => matches!(action, ActorModelAction::SelectRandom { .. }),
+        };
+        let Some((id, event)) = is_always_step.then(|| at(action)).flatten() else {
+            return false;
+        };
+        let actor = &self.inner.actors[usize::from(actor_id(id))];
+        let (after, output) = actor.react(state.server(id), &event);
+        after == *state.server(id) && output.sent.is_empty()
+    }
+
     /// Returns whether `action` stays within the bounds, such as the maximum number of crashes.
     fn affords(&self, state: &State, action: &Action) -> bool {
         self.spends(action, &mut state.spent.clone())
@@ -578,14 +595,18 @@ impl Model for RaftModel {
         }
 
         for action in actions.iter() {
-            self.counters.note_enabled(Kind::of(action));
+            self.counters.note_enabled(state.occasion(action));
         }
     }
 
     fn next_state(&self, state: &State, action: Action) -> Option<State> {
-        let kind = Kind::of(&action);
+        let occasion = state.occasion(&action);
+        let is_idle = self.is_idle_step(state, &action);
         let next = self.next(state, action)?;
-        self.counters.note_taken(kind, next.depth);
+        self.counters.note_taken(occasion, next.depth);
+        if is_idle {
+            self.counters.note_idle(occasion);
+        }
         self.counters.note_spent(&next.spent);
 
         let before = &state.inner.actor_states;
@@ -645,6 +666,17 @@ impl State {
             .iter()
             .map(|server| &**server)
             .collect()
+    }
+
+    /// Returns the [position](Occasion::position) of the occasion of an `action` in this state.
+    fn occasion(&self, action: &Action) -> usize {
+        let actor = match action {
+            ActorModelAction::Deliver { dst: actor, .. }
+            | ActorModelAction::Timeout(actor, _)
+            | ActorModelAction::SelectRandom { actor, .. } => Some(usize::from(*actor)),
+            _ => None,
+        };
+        Occasion::position(actor.map(|actor| &*self.inner.actor_states[actor]), action)
     }
 
     /// Returns the messages that can still arrive, sorted. Queued messages stay in their order.

@@ -106,7 +106,7 @@ impl<'a, const W: usize, C: Send + Sync> Search<'a, W, C> {
             pool: Pool::new(settings.threads, facts, || space.cache()),
             states: StateStore::new(facts, settings.mode, slots),
             frontier: Frontier::default(),
-            levels: Levels::new(facts.kinds.len()),
+            levels: Levels::new(facts.kinds),
             findings: Findings::new(facts.properties),
             totals: Totals::default(),
             peers: Peers::default(),

@@ -127,13 +127,17 @@ impl System for Clocks {
         matches!(action, ActorModelAction::Timeout(..)).then_some(0)
     }
 
+    fn kinds(&self) -> usize {
+        8
+    }
+
     /// The state stands for a role.
-    fn sort(&self, state: &State, action: &Action<Self>) -> u64 {
+    fn kind(&self, state: Option<&State>, action: &Action<Self>) -> usize {
         match action {
             ActorModelAction::Deliver {
                 msg: Sound::Ring, ..
-            } => 10 + u64::from(state.ticks == 1),
-            _ => self.kind(action) as u64,
+            } => 6 + usize::from(state.is_some_and(|state| state.ticks == 1)),
+            _ => self.model().kind(state, action),
         }
     }
 

@@ -29,6 +29,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 
 use raftlab_actors::budgets::UnreachedBound;
+use raftlab_actors::occasion::Occasion;
 use raftlab_actors::{
     Action, Disk, Evidence, FeatureSet, Kind, MessageKinds, Property, RaftModel, Seen, Setup,
     Tolerates, Violation, Witness,
@@ -109,6 +110,11 @@ pub struct Method {
 }
 
 impl Method {
+    /// Returns whether states are compared exactly, and not by 64-bit fingerprints.
+    pub fn is_exact(&self) -> bool {
+        self.engine == Engine::Raftlab && self.mode == Mode::Exact
+    }
+
     /// Returns whether the search has been cancelled.
     pub fn is_interrupted(&self) -> bool {
         self.cancellation.is_cancelled()
@@ -362,16 +368,16 @@ fn search_unless_endless(
 
 /// Returns how often each kind of action was possible and was taken, by the model's own counters.
 fn coverage(model: &RaftModel) -> Vec<Coverage> {
-    let of_kind = |kind: Kind| {
-        let (enabled, taken) = model.counters().coverage(kind);
+    let of_occasion = |position| {
+        let [enabled, taken, idle] = model.counters().coverage(position);
         Coverage {
-            kind: kind.name(),
             enabled,
             taken,
+            idle,
             first_depth: None,
         }
     };
-    Kind::ALL.map(of_kind).to_vec()
+    (0..Occasion::COUNT).map(of_occasion).collect()
 }
 
 /// A function that receives the progress of a search.
@@ -436,13 +442,12 @@ impl SearchResult {
         // Under a stable leader, there may be no message to deliver or to resend unless an entry is appended.
         let bounds = &self.setup.bounds;
         let appends = bounds.max_term > 1 || bounds.max_proposals + bounds.max_config_changes > 0;
-        let may_be_idle = |kind: &Coverage| {
-            let needs_traffic = [Kind::Deliver.name(), Kind::Retry.name()].contains(&kind.kind);
-            needs_traffic && bounds.has_stable_leader && !appends
+        let may_be_idle = |kind: Kind| {
+            matches!(kind, Kind::Deliver | Kind::Retry) && bounds.has_stable_leader && !appends
         };
         let has_idle_action = self
             .actions()
-            .any(|kind| kind.taken == 0 && !may_be_idle(kind));
+            .any(|(kind, counts)| counts.taken == 0 && !may_be_idle(kind));
         !self.setup.witnesses.is_empty()
             && (self.missed_witnesses().next().is_some() || has_idle_action)
     }
@@ -518,7 +523,7 @@ impl SearchResult {
             return allowed;
         }
         allowed.with_evidence(|evidence| match evidence {
-            Evidence::Taken(kind) => self.report.coverage[kind as usize].taken > 0,
+            Evidence::Taken(kind) => self.counts(kind).taken > 0,
             Evidence::Reached(situation) => self.has_reached(situation),
         })
     }
@@ -529,11 +534,18 @@ impl SearchResult {
     }
 
     /// Returns the counts for all kinds of action that the bounds allow.
-    pub fn actions(&self) -> impl Iterator<Item = &Coverage> {
+    pub fn actions(&self) -> impl Iterator<Item = (Kind, Coverage)> {
         let allowed = Kind::ALL
             .into_iter()
             .filter(|kind| kind.is_allowed_by(&self.setup.bounds));
-        allowed.map(|kind| &self.report.coverage[kind as usize])
+        allowed.map(|kind| (kind, self.counts(kind)))
+    }
+
+    /// Returns the counts for one `kind` of action, in all roles together.
+    fn counts(&self, kind: Kind) -> Coverage {
+        let cells = Occasion::all().zip(&self.report.coverage);
+        let of_kind = cells.filter(|(occasion, _)| occasion.kind == kind);
+        of_kind.fold(Coverage::default(), |sum, (_, counts)| sum + *counts)
     }
 
     /// Returns what the search has assumed about the core, and has tested only in part or not at all.

@@ -1,20 +1,18 @@
 //! The model as our engine sees it: what each property reads, and its budgets, dead messages, terms and symmetry.
 
 use std::borrow::Cow;
-use std::hash::BuildHasher;
-use std::mem::discriminant;
 
-use foldhash::quality::FixedState;
+use raftlab_actors::occasion::Occasion;
 use raftlab_actors::{
-    Action, Allowed, Check, Kind, LastStep, Property, RaftModel, Renaming, Seen, Server,
-    ServerActor, Tick, WATCHED_MAX, Witness, at, budgets, server_id,
+    Action, Allowed, Check, LastStep, Property, RaftModel, Renaming, Seen, Server, ServerActor,
+    Tick, WATCHED_MAX, Witness, at, budgets, server_id,
 };
 use raftlab_core::{Message, Term};
 use raftlab_engine::{
     Moved, PROPERTIES_MAX, Permutation, Property as EngineProperty, Reads, System, Terms,
 };
 use stateright::Expectation;
-use stateright::actor::{ActorModel, ActorModelAction, Envelope, Id, Out};
+use stateright::actor::{ActorModel, Envelope, Id, Out};
 
 // The engine needs a place for each situation, and one for the properties of each scope.
 const _: () = assert!(WATCHED_MAX + Scope::NAMED.len() <= PROPERTIES_MAX);
@@ -127,21 +125,12 @@ impl System for RaftSystem {
         budgets::permuted(spent, |position| by.place(position))
     }
 
-    fn kinds(&self) -> &'static [&'static str] {
-        Kind::NAMES
+    fn kinds(&self) -> usize {
+        Occasion::COUNT
     }
 
-    fn kind(&self, action: &Action) -> usize {
-        Kind::of(action) as usize
-    }
-
-    fn sort(&self, server: &Server, action: &Action) -> u64 {
-        let body = match action {
-            ActorModelAction::Deliver { msg, .. } => Some(discriminant(&msg.body)),
-            _ => None,
-        };
-        let role = discriminant(server.raft().role());
-        FixedState::default().hash_one((role, self.kind(action), body))
+    fn kind(&self, server: Option<&Server>, action: &Action) -> usize {
+        Occasion::position(server, action)
     }
 
     fn is_dead(&self, _: Id, state: &Server, sender: Id, message: &Message) -> bool {

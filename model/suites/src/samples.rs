@@ -28,6 +28,8 @@ const PATIENCE: Work = DEFAULT_BUDGET / 8;
 pub struct Sample {
     /// Name in reports and files.
     pub name: &'static str,
+    /// What it tests, in a few words.
+    pub purpose: &'static str,
     /// The kind of its worlds.
     pub subject: Subject,
     /// Situations that it must reach.
@@ -58,6 +60,7 @@ pub enum Subject {
 /// The search with the whole budget.
 pub static WHOLE_SEARCH: Sample = Sample {
     name: "whole",
+    purpose: "guarantees and progress",
     subject: Subject::Damage,
     witnesses: &[],
     rule: None,
@@ -68,6 +71,7 @@ pub static WHOLE_SEARCH: Sample = Sample {
 /// The glance with which a run on a changed core begins. Most mistakes show as soon as their code runs.
 pub static GLANCE: Sample = Sample {
     name: "glance",
+    purpose: "a first look at safety and progress",
     subject: Subject::Anything,
     witnesses: &[],
     rule: None,
@@ -78,6 +82,7 @@ pub static GLANCE: Sample = Sample {
 /// The search for a stuck cluster.
 pub const PROGRESS: Sample = Sample {
     name: "progress",
+    purpose: "progress on fair schedules, also while faults last",
     subject: Subject::Progress,
     witnesses: &[],
     rule: Some("leader-hears-majority"),
@@ -90,6 +95,7 @@ pub static SAMPLES: [Sample; 4] = [
     PROGRESS,
     Sample {
         name: "pairs",
+        purpose: "safety, with every two features together",
         subject: Subject::PairsOfFeatures,
         witnesses: &[],
         rule: None,
@@ -98,6 +104,7 @@ pub static SAMPLES: [Sample; 4] = [
     },
     Sample {
         name: "server-defaults",
+        purpose: "safety, with the servers' default settings",
         subject: Subject::ServerDefaults,
         witnesses: &[
             COMMAND_COMMITTED,
@@ -113,6 +120,7 @@ pub static SAMPLES: [Sample; 4] = [
     },
     Sample {
         name: "growth",
+        purpose: "safety, while three voters become five",
         subject: Subject::Growth,
         witnesses: &[ELECTED_AFTER_GROWTH],
         rule: Some("one-server-at-a-time"),

@@ -71,7 +71,7 @@ fn both_engines_agree(share: Share) {
     let action_counts = |outcome: &SearchResult| -> Vec<_> {
         outcome
             .actions()
-            .map(|action| (action.kind, action.enabled, action.taken))
+            .map(|(kind, counts)| (kind, counts.enabled, counts.taken, counts.idle))
             .collect()
     };
 

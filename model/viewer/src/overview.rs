@@ -1,7 +1,10 @@
 //! Pages that summarize several runs and link to them, for `check`, `raftlab run all` and `raftlab compare`.
 
+mod table;
+
 use raftlab_common::Verdict;
 
+pub use self::table::{Cell, Table, Tone};
 use crate::{escape, fill};
 
 /// A part of the page, usually about one run.
@@ -13,26 +16,37 @@ pub struct Part {
     pub verdict: Option<Verdict>,
     /// Paragraphs.
     pub text: Vec<String>,
-    /// Lines of evidence.
-    pub evidence: Vec<String>,
-    /// True if the evidence is a table or a drawing. Its lines are then not wrapped.
-    pub has_columns: bool,
-    /// Rows of a table. The first is its head.
-    pub table: Vec<Comparison>,
+    /// Short statements, each with a label.
+    pub facts: Vec<(String, String)>,
+    /// Tables.
+    pub tables: Vec<Table>,
+    /// Heights of the bars of a chart.
+    pub bars: Vec<u64>,
+    /// Text whose lines must stay as they are.
+    pub drawing: String,
+    /// Paragraphs in small print, below all these.
+    pub remarks: Vec<String>,
+    /// Further short statements, at the end.
+    pub later_facts: Vec<(String, String)>,
     /// Links to other pages: text and address.
     pub links: Vec<(String, String)>,
 }
 
-/// A row of a table that compares two runs: a name, and a value for each run.
-#[derive(Clone, Debug, Default)]
-pub struct Comparison {
-    /// The name and both values.
-    pub cells: [String; 3],
-    /// True if the difference matters. The row is then highlighted.
-    pub differs: bool,
-}
-
 impl Part {
+    /// Creates a part that has only a `title`.
+    pub fn titled(title: &str) -> Part {
+        Part {
+            title: title.into(),
+            ..Part::default()
+        }
+    }
+
+    /// Returns whether the part has more than a title and paragraphs.
+    pub fn has_content(&self) -> bool {
+        let has_rows = self.tables.iter().any(|table| !table.rows.is_empty());
+        self.verdict.is_some() || has_rows || !self.facts.is_empty() || !self.bars.is_empty()
+    }
+
     /// Creates the part about a run in the directory `name`, which is next to the page. `text` explains the verdict.
     pub fn of_run(name: &str, title: &str, verdict: Verdict, text: &str) -> Part {
         Part {
@@ -81,67 +95,42 @@ fn paragraphs(texts: &[String]) -> String {
 fn section(part: &Part) -> String {
     let badge = part.verdict.map_or_default(badge);
     let title = marked(&part.title);
-    let body = [
-        paragraphs(&part.text),
-        evidence(part),
-        table(&part.table),
-        links(&part.links),
-    ]
-    .concat();
+    let mut body = paragraphs(&part.text);
+    body += &facts(&part.facts);
+    body.extend(part.tables.iter().map(Table::html));
+    if !part.drawing.is_empty() {
+        let lines: Vec<_> = part.drawing.lines().map(escape).collect();
+        body.extend([r#"<pre tabindex="0">"#, &lines.join("\n"), "</pre>\n"]);
+    }
+    body += &table::bars(&part.bars);
+    for remark in &part.remarks {
+        body.extend(["<small>", &marked(remark), "</small>\n"]);
+    }
+    body += &facts(&part.later_facts);
+    body += &links(&part.links);
     format!("<section>\n<h2>{badge}{title}</h2>\n{body}</section>\n")
 }
 
 fn badge(verdict: Verdict) -> String {
     let tone = match verdict {
         Verdict::Verified | Verdict::Passed => "good",
-        Verdict::ViolatedAsExpected => "expected",
+        Verdict::ViolatedAsExpected | Verdict::Incomplete | Verdict::Vacuous => "doubtful",
         _ => "bad",
     };
     format!("<b class=\"{tone}\">{verdict}</b> ")
 }
 
-/// Returns the lines of evidence as HTML, collapsed if the verdict is VERIFIED.
-fn evidence(part: &Part) -> String {
-    if part.evidence.is_empty() {
+fn facts(facts: &[(String, String)]) -> String {
+    if facts.is_empty() {
         return String::new();
     }
-
-    let attributes = if part.has_columns {
-        " class=\"columns\" tabindex=\"0\""
-    } else {
-        ""
+    let fact = |(label, text): &(String, String)| {
+        format!("<dt>{}</dt><dd>{}</dd>\n", escape(label), marked(text))
     };
-    let lines: Vec<_> = part.evidence.iter().map(|line| escape(line)).collect();
-    let text = format!("<pre{attributes}>{}</pre>\n", lines.join("\n"));
-
-    if part.verdict == Some(Verdict::Verified) {
-        format!("<details><summary>Evidence</summary>\n{text}</details>\n")
-    } else {
-        text
-    }
-}
-
-fn table(rows: &[Comparison]) -> String {
-    let [head, body @ ..] = rows else {
-        return String::new();
-    };
-    let head = table_row("th", head);
-    let body: String = body.iter().map(|row| table_row("td", row)).collect();
-    format!("<table>\n{head}{body}</table>\n")
-}
-
-/// Returns a row whose cells are elements with this `tag`.
-fn table_row(tag: &str, row: &Comparison) -> String {
-    let class = if row.differs {
-        " class=\"differs\""
-    } else {
-        ""
-    };
-    let cells = row
-        .cells
-        .each_ref()
-        .map(|text| format!("<{tag}>{}</{tag}>", marked(text)));
-    format!("<tr{class}>{}</tr>\n", cells.concat())
+    format!(
+        "<dl>\n{}</dl>\n",
+        facts.iter().map(fact).collect::<String>()
+    )
 }
 
 fn links(links: &[(String, String)]) -> String {

@@ -1,25 +1,27 @@
-//! Carries out what [`Plan::follow_up`] decides after the first results of a command.
-
-use std::path::PathBuf;
+//! Makes the searches of `check run`: those of its plan, and those that [`Plan::follow_up`] adds.
 
 use raftlab_common::Failure;
 use raftlab_terminal::WriteOut;
+use raftlab_terminal::console::wrap_words;
 use raftlab_terminal::rundir::RunDir;
 
 use super::context::Context;
-use super::damage::{self, DamageReport};
-use super::show::show;
+use super::evidence;
 use crate::plan::{FollowUp, Gravity, Plan, Stage};
+use crate::render::text;
+use crate::report::damage::{self, Damage};
+use crate::report::evidence::Evidence;
+use crate::report::job::JobReport;
 use crate::run::{Deviation, Results};
 
 /// The findings of all searches of a command.
 pub(super) struct Conclusion<'p> {
     /// The first results, or those of the remaining searches if these have a violation.
     pub results: Results<'p>,
-    /// Path of their counterexample.
-    pub trace: Option<PathBuf>,
+    /// Their counterexample.
+    pub evidence: Option<Evidence>,
     /// The damage to clients. `None` without a violation, or if that is one of a guarantee.
-    pub damage: Option<DamageReport>,
+    pub damage: Option<Damage>,
     /// Deviations that the command offers to allow.
     pub to_offer: Vec<Deviation>,
     /// True if the limit on states has stopped a world.
@@ -27,35 +29,48 @@ pub(super) struct Conclusion<'p> {
 }
 
 impl<'p> Conclusion<'p> {
-    /// Makes and prints the searches that follow the `first` results, whose counterexample is saved as `trace`.
-    pub fn after(
-        first: Results<'p>,
-        mut trace: Option<PathBuf>,
+    /// Makes the searches of a `plan` and those that follow, and prints each result before the next search begins.
+    pub fn of(
+        plan: &'p Plan,
         remaining: &'p Plan,
         dir: &RunDir,
         context: &Context,
     ) -> Result<Conclusion<'p>, Failure> {
-        let plan = first.plan;
-        let mut standing = first.standing();
-        let mut deviations = first.deviations.clone();
-        let mut is_too_large = first.has_outgrown_the_state_limit();
-        let mut results = first;
-        let mut searched = None;
+        let show = |results: &Results, name| {
+            let evidence = evidence::save(results, name, dir)?;
+            let jobs = JobReport::all(results, evidence.as_ref());
+            context.print(WriteOut::Table, &text::jobs(&jobs, &context.console));
+            context.print(WriteOut::Simple, &text::simple(&jobs));
+            drop(jobs);
+            Ok::<_, Failure>(evidence)
+        };
+        let announce = |text: &str| {
+            context.print(WriteOut::Table, &format!("\n{}\n\n", wrap_words(text, 0)));
+        };
 
+        let mut results = context.run(plan)?;
+        let mut evidence = show(&results, None)?;
+        let mut standing = results.standing();
+        let mut deviations = results.deviations.clone();
+        let mut is_too_large = results.has_outgrown_the_state_limit();
+        let mut searched = None;
         loop {
             match plan.follow_up(standing) {
                 FollowUp::Damage => {
                     let search = plan.damage(standing.worst == Gravity::Stuck, results.precedent());
-                    damage::announce(standing.worst, context);
+                    announce(&damage::announcement(standing.worst));
                     let second = context.run(&search)?;
-                    searched = Some(damage::print_search(&results, &second, dir, context)?);
+                    let shown = show(&second, Some("damage"))?;
+                    let result = &second.samples[0];
+                    searched = Some(Damage::searched(result, shown.as_ref(), &results));
                     standing.worst = standing.worst.max(second.gravity());
-                    standing.damage_search = second.samples[0].stage();
+                    standing.damage_search = result.stage();
                     deviations.extend(second.deviations);
                 }
                 FollowUp::Remaining => {
-                    let text = "\nNow finishing the other searches, to list all that this core breaks.\n\n";
-                    context.print(WriteOut::Table, text);
+                    announce(
+                        "Now finishing the other searches, to list all that this core breaks.",
+                    );
                     let others = context.run_without_rows(remaining)?;
                     let is_finished = others.broken().is_none() && !others.is_cut_short;
                     standing.worst = standing.worst.max(others.gravity());
@@ -67,7 +82,7 @@ impl<'p> Conclusion<'p> {
                     deviations.extend(others.deviations.clone());
                     is_too_large = others.has_outgrown_the_state_limit();
                     if others.broken().is_some() {
-                        trace = show(&others, dir, context)?;
+                        evidence = show(&others, None)?;
                         results = others;
                     }
                 }
@@ -80,9 +95,9 @@ impl<'p> Conclusion<'p> {
         }
 
         Ok(Conclusion {
-            damage: damage::report(&results, trace.as_deref(), searched, context),
+            damage: Damage::of(&results, evidence.as_ref(), searched),
             results,
-            trace,
+            evidence,
             to_offer: deviations,
             is_too_large,
         })

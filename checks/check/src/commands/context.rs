@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use parking_lot::Mutex;
-use raftlab_common::{Failure, Verdict, exit, os};
+use raftlab_common::{Failure, Verdict, os};
 use raftlab_terminal::console::Console;
 use raftlab_terminal::rundir::RunDir;
 use raftlab_terminal::written::REPORT;
@@ -12,8 +12,11 @@ use serde_json::Value;
 
 use super::interrupts::Interrupts;
 use crate::plan::Plan;
-use crate::report::progress::{self, Rows};
-use crate::report::trial;
+use crate::render::main_table::MainTable;
+use crate::render::text;
+use crate::report::main_properties::MainRow;
+use crate::report::progress;
+use crate::report::trial::{Attempt, TrialReport};
 use crate::request::{Environment, Request};
 use crate::run::{Event, Results, run};
 
@@ -52,21 +55,21 @@ impl Context {
     fn run_showing<'p>(&self, plan: &'p Plan, has_rows: bool) -> Result<Results<'p>, Failure> {
         let console = &self.console;
         let has_details = self.shows_details_of_trial(plan);
-        let rows = Mutex::new(Rows::default());
+        let rows = Mutex::new(MainTable::default());
         run(plan, self.interrupts.obey(), &|event| match event {
-            Event::Working(started, activity) => {
-                console.progress(|| progress::line(activity, started, plan.jobs.len()));
+            Event::Working(done, activity) => {
+                console.progress(|| progress::line(activity, done, plan));
             }
             Event::Main(result) if has_rows => {
                 // The lock keeps the rows in their order.
                 let mut rows = rows.lock();
-                self.print(WriteOut::Table, &rows.add(result, console));
+                self.print(WriteOut::Table, &rows.add(MainRow::of(result), console));
             }
             Event::WithoutRule(trial, result) if has_details => {
-                console.print(&trial::outcome_without_rule(trial, result, console));
+                console.print(&text::attempt(&Attempt::of(trial, result), console));
             }
             Event::Tried(result) if !has_details && self.common.write_out != WriteOut::Json => {
-                console.print(&trial::line(result.trial, &result.experiment(), console));
+                console.print(&text::trial_line(&TrialReport::of(plan, result), console));
             }
             Event::Main(_) | Event::WithoutRule(..) | Event::Tried(_) => {}
         })
@@ -85,31 +88,19 @@ impl Context {
     }
 
     /// Adds verdict and exit code to a report, saves it, and prints it if JSON is asked for. Returns the exit code.
-    pub fn finish(&self, dir: &RunDir, report: Value, verdict: Verdict) -> Result<u8, Failure> {
-        let allows_incomplete = false;
-        self.finish_allowing(dir, report, verdict, allows_incomplete)
+    pub fn finish(&self, dir: &RunDir, mut report: Value, verdict: Verdict) -> Result<u8, Failure> {
+        report["verdict"] = verdict.to_string().into();
+        report["exit"] = verdict.exit().into();
+        self.save(dir, &report)?;
+        Ok(verdict.exit())
     }
 
-    /// Like [`Context::finish`], but with `allows_incomplete`, an incomplete search exits with 0.
-    pub fn finish_allowing(
-        &self,
-        dir: &RunDir,
-        mut report: Value,
-        verdict: Verdict,
-        allows_incomplete: bool,
-    ) -> Result<u8, Failure> {
-        let exit = if verdict == Verdict::Incomplete && allows_incomplete {
-            exit::OK
-        } else {
-            verdict.exit()
-        };
-        report["verdict"] = verdict.to_string().into();
-        report["exit"] = exit.into();
-
+    /// Saves a report, and prints it if JSON is asked for.
+    pub fn save(&self, dir: &RunDir, report: &Value) -> Result<(), Failure> {
         let json = format!("{report:#}\n");
         dir.write(REPORT, &json)?;
         self.print(WriteOut::Json, &json);
-        Ok(exit)
+        Ok(())
     }
 }
 

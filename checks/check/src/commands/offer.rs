@@ -7,20 +7,21 @@ use raftlab_suites::allowances::Allowance;
 use raftlab_terminal::rundir::RunDir;
 
 use super::context::Context;
-use super::show::save_violation;
+use super::evidence;
 use crate::plan::{Job, Plan};
+use crate::render::text;
 use crate::report::allowances::{Offer, Reason};
-use crate::report::one_server;
+use crate::report::one_server::Story;
 use crate::run::Deviation;
 
-/// Returns the offer to allow these `deviations`, or `None` if all are allowed. If it may be `plain`, it has no command.
+/// Returns the offer to allow these `deviations`. If it may be `plain`, it has no command.
 pub(super) fn of(
     plan: &Plan,
     deviations: &[Deviation],
     is_plain: bool,
     dir: &RunDir,
     context: &Context,
-) -> Result<Option<Offer>, Failure> {
+) -> Result<Offer, Failure> {
     let mut allowances = Vec::new();
     let mut reasons = Vec::new();
     for allowance in plan.offerable() {
@@ -34,7 +35,10 @@ pub(super) fn of(
     }
 
     let request = plan.allowing(&allowances, is_plain);
-    Ok((!reasons.is_empty()).then_some(Offer { request, reasons }))
+    Ok(Offer {
+        allow: (!reasons.is_empty()).then(|| request.to_string()),
+        allow_reasons: reasons,
+    })
 }
 
 /// Ranks a job by how well it shows a deviation, the best first. A cluster gives a trace that can be replayed, but a
@@ -72,14 +76,14 @@ fn reason(
     let showing = plan.showing(allowance, job);
     let results = context.run_without_rows(&showing)?;
     let stem = format!("allow-{}", allowance.slug);
-    reason.trace = save_violation(&results, Some(&stem), dir)?;
+    reason.trace = evidence::save(&results, Some(&stem), dir)?.map(|evidence| evidence.path);
 
     // The steps of a single server fit no cluster, so they are saved as text.
     if let Some(result) = results.servers.first()
-        && let Some(broken) = result.worst()
+        && let Some((broken, story)) = result.worst().zip(Story::of(result))
     {
         reason.statement = statement.unwrap_or(&broken.why).into();
-        let text = one_server::story(result, &|text| text.into(), "✗");
+        let text = text::story(&story, &str::to_string);
         reason.trace = Some(dir.write(&format!("{stem}.txt"), &text)?);
     }
     Ok(reason)

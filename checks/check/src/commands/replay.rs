@@ -8,7 +8,7 @@ use raftlab_ask::{Quantifier, Question};
 use raftlab_common::format::counted;
 use raftlab_common::untrusted::printable;
 use raftlab_common::{Failure, exit};
-use raftlab_terminal::console::wrap_words;
+use raftlab_terminal::console::{Console, wrap_words};
 use raftlab_terminal::{WriteOut, written};
 use raftlab_traces::execution::Ending;
 use raftlab_traces::gallery;
@@ -20,7 +20,8 @@ use serde_json::json;
 
 use super::context::{Context, keep_input, write};
 use crate::cli::{FormatArgs, ReplayArgs};
-use crate::report::text::{labeled, picture};
+use crate::render::text::{notes, picture};
+use crate::report::note::Note;
 use crate::request::read_trace;
 
 /// A trace, with the outcome of its replay.
@@ -75,7 +76,10 @@ pub(super) fn replay(args: &ReplayArgs, context: &Context) -> Result<u8, Failure
         FormatArgs { html: true, .. } => (page_within(stream, BYTES_MAX), Some("html")),
         FormatArgs { mermaid: true, .. } => (draw::mermaid(&stream), None),
         FormatArgs { events: true, .. } => (format!("{:#}\n", json!(stream)), None),
-        _ => (disabled_rule(&trace) + &picture(&stream, console), None),
+        _ => (
+            disabled_rule(&trace, console) + &picture(&stream, console),
+            None,
+        ),
     };
     match output(args, file_extension, &drawn) {
         Some(path) => {
@@ -100,12 +104,16 @@ pub(super) fn replay(args: &ReplayArgs, context: &Context) -> Result<u8, Failure
 }
 
 /// Returns the lines that state the disabled rule of a trace, and what its servers do instead.
-fn disabled_rule(trace: &Trace) -> String {
+fn disabled_rule(trace: &Trace, console: &Console) -> String {
     let Some(rule) = gallery::named(trace.name("rule")) else {
         return String::new();
     };
     let statement = format!("{} ({}): {}", rule.name, rule.section, rule.statement);
-    labeled("without", &statement) + &labeled("instead", rule.instead) + "\n"
+    let lines = [
+        Note::new("without", statement),
+        Note::new("instead", rule.instead),
+    ];
+    notes(&lines, console) + "\n"
 }
 
 impl Replayed {

@@ -3,20 +3,19 @@
 
 use std::path::Path;
 
-use raftlab_common::{Failure, Verdict, text};
+use raftlab_common::{Failure, Verdict};
 use raftlab_terminal::WriteOut;
 use raftlab_terminal::console::rerun;
 use raftlab_terminal::rundir::RunDir;
 use raftlab_terminal::written::{self, REPORT};
 use raftlab_traces::gallery;
 use raftlab_traces::trace::{NO_RULE, Trace};
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::context::{Context, write};
 use crate::plan::Plan;
-use crate::report::json::hints_json;
-use crate::report::text::hints_text;
-use crate::report::trial;
+use crate::render::text;
+use crate::report::trial::TrialReport;
 use crate::run::TrialResult;
 
 /// Runs the trials of a plan, and shows what breaks. With a `gallery`, which is the repository's collection of one trace
@@ -60,13 +59,13 @@ pub(super) fn weaken(
     context.finish(&dir, report, results.verdict())
 }
 
-/// Saves the traces of a trial, and returns its result as JSON. Of a single rule, prints how the search with it has ended.
+/// Saves the traces of a trial, and returns its report. Of a single rule, prints how the search with it has ended.
 fn report(
     plan: &Plan,
     result: &TrialResult,
     dir: &RunDir,
     context: &Context,
-) -> Result<Value, Failure> {
+) -> Result<TrialReport, Failure> {
     let experiment = result.experiment();
     let name = experiment.entry.name;
 
@@ -88,19 +87,16 @@ fn report(
     }
 
     let save = |trace: Trace| dir.write(&format!("{name}.trace"), &trace.to_string());
-    let path = experiment.trace().map(save).transpose()?;
-    let hints = plan.hints_for_trial(result.trial, &experiment);
+    let mut report = TrialReport::of(plan, result);
+    report.trace = experiment.trace().map(save).transpose()?;
     if context.shows_details_of_trial(plan) {
         let console = &context.console;
-        console.print(&(trial::outcome_with_rule(experiment.with_rule) + &hints_text(&hints)));
-        if let Some(path) = &path {
+        console.print(&text::with_rule(&report, console));
+        if let Some(path) = &report.trace {
             console.note(&format!("trace   {}", path.display()));
         }
     }
-
-    let mut json = trial::json(&experiment, path.as_deref());
-    json["hints"] = hints_json(&hints);
-    Ok(json)
+    Ok(report)
 }
 
 /// Fails if `--write` has no gallery to write to.
@@ -124,7 +120,7 @@ fn write_gallery(dir: &Path, traces: &[Trace]) -> Result<(), Failure> {
         let path = dir.join(format!("{name}.trace"));
         let new = trace.to_string();
 
-        let saved = text::read(&path).unwrap_or_default();
+        let saved = raftlab_common::text::read(&path).unwrap_or_default();
         if saved != gallery::trace(name)? && written::exists(&path) {
             if without_durations(&saved).eq(without_durations(&new)) {
                 continue;

@@ -49,6 +49,11 @@ function arrange() {
   find(".whole-state").append(find(".main-flex-right > :last-child"));
   window.app.isCompleteState(true);
 
+  // This replaces stateright's two counts of states, of which the first is one of steps.
+  const method = html("code", {}, "check run --reduce dead");
+  const counts = html("p", {}, html("span", { id: "counts" }), ", as ", method, " counts them with these bounds.");
+  find("nav.main-flex-left > ul").after(counts);
+
   // Keys can scroll the picture, and the path has the same numbers as the picture.
   find(".hscroll").tabIndex = 0;
   path.start = -1;
@@ -90,6 +95,8 @@ function showWorld() {
 /** Shows the status of the search. Its button starts it, or stops it. */
 function showStatus(status) {
   window.app.status(new window.Status(status));
+  const steps = status.state_count.toLocaleString("en");
+  find("#counts").textContent = `${steps} steps have led to ${status.states || "0 states"}`;
   const button = find(".heading-with-controls button");
   button.disabled = status.done;
   const label = status.is_searching ? "Stop the search" : "Run to completion";

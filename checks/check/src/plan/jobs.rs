@@ -3,7 +3,7 @@
 use raftlab_actors::{Allowed, Setup};
 use raftlab_ask::Question;
 use raftlab_core::Rule;
-use raftlab_guided::Guided;
+use raftlab_guided::{DEFAULT_BUDGET, Guided};
 use raftlab_one_server::ServerCheck;
 use raftlab_search::Method;
 use raftlab_suites::catalogue::{Place, Suite};
@@ -121,6 +121,11 @@ impl Plan {
         self.worlds().any(|job| job.refutation.is_some())
     }
 
+    /// Returns the sum of the [efforts](Job::effort) of its jobs.
+    pub fn effort(&self) -> u64 {
+        self.jobs.iter().map(Job::effort).sum()
+    }
+
     /// Returns the files of the core that have changed since its last whole search.
     pub fn changed_files(&self) -> &[String] {
         &self.environment.changed_files
@@ -132,6 +137,18 @@ impl Plan {
             jobs: vec![job],
             side_by_side: 0,
             ..self.clone()
+        }
+    }
+}
+
+impl Job {
+    /// Returns a rough measure of its duration, from which the remaining time is estimated. The unit is a small world.
+    pub fn effort(&self) -> u64 {
+        match self {
+            Job::World(job) if job.refutation.is_some() => 30,
+            Job::World(_) | Job::Question(..) | Job::Trial(_) => 1,
+            Job::OneServer(..) | Job::SecondOpinion(..) => 8,
+            Job::Guided(job) => 1 + 1500 * job.search.budget / DEFAULT_BUDGET,
         }
     }
 }

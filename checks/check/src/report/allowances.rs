@@ -1,19 +1,16 @@
-//! The output about `--allow`: what a verdict leaves out, and the command that allows what a run has seen broken.
+//! The report about `--allow`: what a verdict leaves out, and the command that allows what a run has seen broken.
 
-use serde::Serialize;
 use std::path::PathBuf;
 
 use raftlab_common::format::{counted, enumerated};
 use raftlab_suites::allowances::Allowance;
 use raftlab_suites::samples::Subject;
-use raftlab_terminal::console::{labeled_command, wrap_words};
-use serde_json::{Value, json};
+use serde::Serialize;
 
-use crate::request::Request;
 use crate::run::Results;
 
 /// Returns the sentences about what was allowed. There are none if nothing was.
-pub(crate) fn sentences(run: &Results) -> Vec<String> {
+pub(super) fn sentences(run: &Results) -> Vec<String> {
     if run.plan.request.allowances.is_empty() {
         return Vec::new();
     }
@@ -57,22 +54,29 @@ fn needed_and_needless(run: &Results) -> (Vec<&'static Allowance>, Vec<&'static 
     given.partition(|allowance| run.has_needed(allowance))
 }
 
-/// Returns the field `allowed` of the JSON report.
-pub(crate) fn json(run: &Results) -> Value {
-    let describe = |allowance: &&Allowance| {
-        json!({
-            "name": allowance.slug,
-            "is_obligation": allowance.is_obligation(),
-            "was_needed": run.has_needed(allowance),
-        })
-    };
-    run.plan.request.allowances.iter().map(describe).collect()
+/// An allowance that the user has given.
+#[derive(Serialize)]
+pub(super) struct AllowedRow {
+    name: &'static str,
+    is_obligation: bool,
+    was_needed: bool,
 }
 
-/// A command that allows all that was seen broken or missed.
+pub(super) fn rows(run: &Results) -> Vec<AllowedRow> {
+    let row = |allowance: &&'static Allowance| AllowedRow {
+        name: &allowance.slug,
+        is_obligation: allowance.is_obligation(),
+        was_needed: run.has_needed(allowance),
+    };
+    run.plan.request.allowances.iter().map(row).collect()
+}
+
+/// The offer to allow all that was seen broken or missed.
+#[derive(Serialize)]
 pub(crate) struct Offer {
-    pub request: Request,
-    pub reasons: Vec<Reason>,
+    /// The command. There is none if nothing is offered.
+    pub allow: Option<String>,
+    pub allow_reasons: Vec<Reason>,
 }
 
 /// The statement and the evidence for one name in an [`Offer`].
@@ -84,22 +88,6 @@ pub(crate) struct Reason {
     pub trace: Option<PathBuf>,
     /// The search in which it was seen.
     pub seen_in: String,
-}
-
-/// Returns the text of an `offer`.
-pub(crate) fn offer(offer: &Offer) -> String {
-    let advice = "No damage was found, but this core deviates from ours. Allow only what you have meant to change: anything \
-                  else may be a rare bug.";
-    let mut text = wrap_words(advice, 0) + "\n\n";
-    for reason in &offer.reasons {
-        let evidence = match &reason.trace {
-            Some(trace) => format!("  see {}", trace.display()),
-            None => format!("  in {}", wrap_words(&reason.seen_in, 5)),
-        };
-        let statement = wrap_words(&reason.statement, 2);
-        text.extend([reason.name, "\n  ", &statement, "\n", &evidence, "\n\n"]);
-    }
-    text + &labeled_command("allow", &offer.request.to_string())
 }
 
 fn slugs(allowances: &[&Allowance]) -> String {

@@ -1,37 +1,56 @@
-//! The output about a changed core: the reason for the longer run, and the kinds of message that were not tested.
+//! The report about a changed core: the reason for the longer run, and the kinds of message that were not tested.
 
 use raftlab_common::format::{counted, enumerated};
-use raftlab_terminal::console::wrap_words;
 use raftlab_traces::core_files;
-use serde_json::{Value, json};
+use serde::Serialize;
 
+use super::note::Note;
 use crate::plan::Plan;
 use crate::run::Results;
 
 /// Maximum number of changed files that are named.
 const NAMED_MAX: usize = 4;
 
-/// Returns the text before a run that includes the whole guided search.
+/// The files of the core, and the kinds of message that a run of all suites has not tested.
+#[derive(Serialize)]
+pub(super) struct CoreReport<'r> {
+    changed_files: &'r [String],
+    checksums: Vec<String>,
+    undelivered: Vec<&'static str>,
+    undrawn: Vec<&'static str>,
+}
+
+impl CoreReport<'_> {
+    pub fn of<'r>(run: &'r Results) -> Option<CoreReport<'r>> {
+        run.plan.is_whole().then(|| CoreReport {
+            changed_files: run.plan.changed_files(),
+            checksums: core_files::checksums(),
+            undelivered: run.undelivered(),
+            undrawn: run.undrawn(),
+        })
+    }
+}
+
+/// Returns the text before a run of all suites.
 pub(crate) fn announcement(plan: &Plan) -> Option<String> {
     let paths = plan.changed_files();
-    if paths.is_empty() || !plan.is_whole() {
-        return None;
-    }
-
     let files = if paths.len() > NAMED_MAX {
         counted(paths.len(), "file")
     } else {
         enumerated(paths.iter().filter_map(|path| path.rsplit('/').next()))
     };
-    let text = format!(
-        "The Raft core has changed, in {files}. So it also gets the whole random search, which our own core has had \
-         already. That takes about a minute more. Ctrl-C shows the results so far."
-    );
-    Some(wrap_words(&text, 0) + "\n")
+    let task = match paths {
+        [] => "Checking the Raft core.".into(),
+        _ => format!(
+            "The Raft core has changed, in {files}. So it also gets the long random search, which our own core has had already."
+        ),
+    };
+    let text = format!("{task} Ctrl-C shows the results so far.");
+    plan.is_whole().then_some(text)
 }
 
-/// Returns a sentence for each way in which the checks have missed kinds of message.
-pub(crate) fn untested_messages(run: &Results) -> Vec<String> {
+/// Returns a warning for each way in which the checks have missed kinds of message.
+pub(super) fn warnings(run: &Results) -> impl Iterator<Item = Note> {
     let mut sentences = Vec::new();
     let undelivered = run.undelivered();
     if run.plan.is_whole() && !undelivered.is_empty() {
@@ -47,18 +66,5 @@ pub(crate) fn untested_messages(run: &Results) -> Vec<String> {
             enumerated(undrawn)
         ));
     }
-    sentences
-}
-
-/// Returns the field `core` of the JSON report, which is null unless all suites have run.
-pub(super) fn json(run: &Results) -> Value {
-    if !run.plan.is_whole() {
-        return Value::Null;
-    }
-    json!({
-        "changed_files": run.plan.changed_files(),
-        "checksums": core_files::checksums(),
-        "undelivered": run.undelivered(),
-        "undrawn": run.undrawn(),
-    })
+    sentences.into_iter().map(|text| Note::new("warning", text))
 }

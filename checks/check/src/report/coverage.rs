@@ -1,68 +1,87 @@
-//! The part of the page that says which pairs of features were searched with a leader that gets replaced, and which were not.
+//! What the exhaustive searches of a run have exercised: each kind of message and event, by the role of its server.
 
-use raftlab_actors::Bounds;
-use raftlab_actors::features::{VARIANTS, Variant};
-use raftlab_common::Verdict;
-use raftlab_common::format::grouped;
-use raftlab_suites::catalogue::replaced;
-use raftlab_viewer::overview::Part;
+use raftlab_actors::Kind;
+use raftlab_actors::occasion::{Occasion, ROLES};
+use raftlab_common::format::enumerated;
+use raftlab_engine::Level;
+use raftlab_search::SearchResult;
+use serde::Serialize;
 
-use super::world::totals;
-use crate::run::WorldResult;
+const LEGEND: &str = "Each cell says how many of the messages or events of a kind have changed their server, or made it \
+    send something. ⚠ marks a kind that never has. Only exhaustive searches count. Their reductions skip some \
+    deliveries, such as those from an earlier term, unless you give `--unreduced`.";
 
-/// Widths of the matrix's first column, and of each other one.
-const NAME_WIDTH: usize = 15;
-const CELL_WIDTH: usize = 7;
-
-/// Returns the report of the world with these bounds, if that is verified.
-fn verified<'w>(worlds: &'w [WorldResult], bounds: &Bounds) -> Option<&'w WorldResult<'w>> {
-    let mut matching = worlds.iter().filter(|world| world.bounds() == bounds);
-    matching.find(|world| world.verdict() == Verdict::Verified)
+/// The counts for all kinds of message, and for the kinds of event that the bounds allow.
+#[derive(Default, Serialize)]
+pub(crate) struct Coverage {
+    pub kinds: Vec<CoverageRow>,
+    /// Kinds that have never reached a server.
+    absent: Vec<&'static str>,
 }
 
-/// Returns the part of the page about the suite [`replaced`], which has a world for each pair of features: a matrix of
-/// the sizes of these worlds. Returns `None` if none of the `worlds` belongs to that suite.
-pub(super) fn matrix(worlds: &[WorldResult]) -> Option<Part> {
-    let is_in_suite = |world: &WorldResult| world.suite().name == replaced::NAME;
-    if !worlds.iter().any(is_in_suite) {
-        return None;
+/// The counts for one kind of message or event.
+#[derive(Serialize)]
+pub(crate) struct CoverageRow {
+    pub kind: &'static str,
+    /// Number of times that it has reached a server in each of the [`ROLES`].
+    pub arrived: [u64; ROLES.len()],
+    /// Number of times that it has changed that server, or made it send something.
+    pub changed: [u64; ROLES.len()],
+    /// True if it has never done so.
+    pub is_idle: bool,
+}
+
+impl Coverage {
+    /// Returns the paragraphs that go with the table.
+    pub fn remarks(&self) -> Vec<String> {
+        let absent = format!("⚠ Never happened: {}.", enumerated(&self.absent));
+        let absent = (!self.absent.is_empty()).then_some(absent);
+        absent.into_iter().chain([LEGEND.into()]).collect()
     }
+}
 
-    let features = &*VARIANTS;
-
-    // A cell has the number of states in thousands. It is empty if the two features cannot be in one world.
-    let cell = |first: &Variant, second: &Variant| {
-        let Some(bounds) = replaced::bounds_of_pair(first, second) else {
-            return String::new();
-        };
-        match verified(worlds, &bounds) {
-            Some(world) => grouped(totals(world).states.div_ceil(1000)),
-            None => "·".to_string(),
+/// Adds up the counts of these `searches`.
+pub(super) fn of(searches: &[&SearchResult]) -> Coverage {
+    let occasions: Vec<_> = Occasion::all().collect();
+    let mut coverage = Coverage::default();
+    for (position, of_kind) in occasions.chunks(ROLES.len()).enumerate() {
+        let Occasion { kind, name, .. } = of_kind[0];
+        let mut arrived = [0; ROLES.len()];
+        let mut changed = [0; ROLES.len()];
+        for result in searches {
+            let cells = result.report.coverage.iter().skip(position * ROLES.len());
+            for (role, counts) in cells.take(ROLES.len()).enumerate() {
+                arrived[role] += counts.enabled;
+                changed[role] += counts.taken - counts.idle;
+            }
         }
-    };
 
-    // Each pair appears once, so the matrix is a triangle, and the last feature needs no column. The columns are named
-    // by the letters of the rows.
-    let columns = ('a'..)
-        .take(features.len() - 1)
-        .map(|letter| format!("{letter:>CELL_WIDTH$}"));
-    let mut rows = vec![" ".repeat(NAME_WIDTH) + &columns.collect::<String>()];
-    for ((position, second), letter) in features.iter().enumerate().zip('a'..) {
-        let name = format!("{letter} {}", second.name);
-        let cells = features[..position]
-            .iter()
-            .map(|first| format!("{:>CELL_WIDTH$}", cell(first, second)));
-        rows.push(format!("{name:NAME_WIDTH$}{}", cells.collect::<String>()));
+        let is_allowed = |result: &&SearchResult| kind.is_allowed_by(&result.setup.bounds);
+        match arrived.iter().sum() {
+            // A lost message reaches no server.
+            _ if kind == Kind::Lose => {}
+            0_u64 => coverage
+                .absent
+                .extend(searches.iter().any(is_allowed).then_some(name)),
+            _ => coverage.kinds.push(CoverageRow {
+                kind: name,
+                arrived,
+                changed,
+                is_idle: changed.iter().all(|count| *count == 0),
+            }),
+        }
     }
+    coverage
+}
 
-    let explanation = "Each cell is a world of three servers in which a stable leader is replaced, while a command and \
-                       two features are at work. It gives the number of states, in thousands. A dot means that this \
-                       run has not verified the pair. Two ways of reading cannot be in one world.";
-    Some(Part {
-        title: "Pairs of features with a replaced leader".to_string(),
-        text: vec![explanation.to_string()],
-        evidence: rows,
-        has_columns: true,
-        ..Part::default()
-    })
+/// Returns the number of states at each depth, in all `searches` together. Only our own engine has levels.
+pub(super) fn states_by_depth(searches: &[&SearchResult]) -> Vec<u64> {
+    let mut counts = Vec::new();
+    let levels = searches.iter().flat_map(|result| &result.report.levels);
+    for Level { depth, states, .. } in levels.filter(|level| level.states > 0) {
+        let depth = *depth as usize;
+        counts.resize(counts.len().max(depth + 1), 0);
+        counts[depth] += states;
+    }
+    counts
 }

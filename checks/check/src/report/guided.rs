@@ -1,21 +1,139 @@
-//! The result of a guided random search, as text and as JSON.
+//! The result of a guided random search.
 
-use std::path::Path;
-
-use raftlab_actors::{FeaturePairs, Property};
+use raftlab_actors::{Bounds, FeaturePairs, Property};
 use raftlab_common::Verdict;
 use raftlab_common::format::{counted, enumerated, grouped};
 use raftlab_engine::Limit;
-use raftlab_guided::{Aim, Covered, DEFAULT_BUDGET, Found, Guided};
-use raftlab_suites::samples::{Sample, Subject};
-use raftlab_terminal::console::{Console, fit};
-use raftlab_traces::execution::Execution;
-use raftlab_viewer::overview::Part;
-use serde_json::{Value, json};
+use raftlab_guided::{Covered, DEFAULT_BUDGET, Found};
+use raftlab_suites::samples::Sample;
+use serde::Serialize;
 
-use super::text::{STEP_BY_STEP, counterexample, labeled, link, listed, quoted_name, trace_of};
-use crate::plan::Plan;
+use super::note::{Note, quoted_name};
 use crate::run::GuidedResult;
+
+/// The extent of a guided search.
+#[derive(Serialize)]
+pub(crate) struct Sampled {
+    seed: u64,
+    worlds: u64,
+    steps: u64,
+    budget_percent: u64,
+    undecided: bool,
+    seconds: f64,
+    complete_worlds: Vec<CompleteWorld>,
+    /// Pairs of features that no execution has used together.
+    unused_pairs: Vec<Vec<&'static str>>,
+}
+
+#[derive(Serialize)]
+struct CompleteWorld {
+    bounds: Bounds,
+    states: u64,
+}
+
+/// The result of a guided search for a violation.
+#[derive(Serialize)]
+pub(crate) struct SampleReport<'r> {
+    /// Name of the sample. The search of `--random` has none.
+    pub name: Option<&'static str>,
+    /// Rule without which the sample has found a violation.
+    fails_without: Option<&'static str>,
+    #[serde(flatten)]
+    sampled: Sampled,
+    #[serde(skip)]
+    pub found: Option<&'r Found>,
+}
+
+impl SampleReport<'_> {
+    pub fn of<'r>(result: &'r GuidedResult) -> SampleReport<'r> {
+        let sample = result.job.sample;
+        let rule = sample.and_then(|sample| sample.rule);
+        SampleReport {
+            name: sample.map(|sample| sample.name),
+            fails_without: rule.filter(|_| result.verdict() == Verdict::Verified),
+            sampled: Sampled::of(&result.covered, result.seed()),
+            found: result.found.as_ref(),
+        }
+    }
+}
+
+impl Sampled {
+    pub fn of(covered: &Covered, seed: u64) -> Sampled {
+        let complete = covered.complete.iter().cloned();
+        let unused = covered.pairs.missing();
+        Sampled {
+            seed,
+            worlds: covered.worlds,
+            steps: covered.steps,
+            budget_percent: budget_percent(covered),
+            undecided: covered.stopped_by.is_some(),
+            seconds: covered.elapsed.as_secs_f64(),
+            complete_worlds: complete
+                .map(|(bounds, states)| CompleteWorld { bounds, states })
+                .collect(),
+            unused_pairs: unused.map(|pair| pair.names().collect()).collect(),
+        }
+    }
+
+    /// Says how much the search has done.
+    fn effort(&self) -> Note {
+        let steps = counted(grouped(self.steps), "random step");
+        let items = [
+            format!("{steps} in {}", counted(grouped(self.worlds), "world")),
+            format!("seed {}", self.seed),
+            format!("{:.1} s", self.seconds),
+        ];
+        Note::list("search", items)
+    }
+
+    /// Says what the search has covered in vain.
+    pub fn notes(&self) -> Vec<Note> {
+        let pairs = FeaturePairs::default().missing().count();
+        let used = pairs - self.unused_pairs.len();
+        let items = [
+            format!("{} % of the default budget", self.budget_percent),
+            format!("{used} of {pairs} pairs of features used together"),
+        ];
+        let mut notes = vec![self.effort(), Note::list("", items)];
+
+        let complete = &self.complete_worlds;
+        if let Some(largest) = complete.iter().max_by_key(|world| world.states) {
+            let worlds = counted(complete.len(), "small world");
+            let states = grouped(largest.states);
+            let text = format!("all states of {worlds}, the largest with {states} states:");
+            notes.extend([Note::new("", text), Note::list("", [&largest.bounds])]);
+        }
+        notes
+    }
+}
+
+/// Returns the notes about a search for a violation.
+pub(super) fn notes(result: &GuidedResult) -> Vec<Note> {
+    let sampled = Sampled::of(&result.covered, result.seed());
+    if let Some(found) = &result.found {
+        return vec![Note::list("world", [&found.bounds]), sampled.effort()];
+    }
+
+    let mut notes = sampled.notes();
+    let names = enumerated(unexercised(result).into_iter().map(quoted_name));
+    if !names.is_empty() {
+        let text = format!("The search did not exercise {names}.");
+        notes.push(Note::new("warning", text));
+    }
+    notes
+}
+
+/// Returns the properties in the focus of a search that no execution has put to the test.
+pub(super) fn unexercised(result: &GuidedResult) -> Vec<&'static str> {
+    let is_unexercised = |property: &&&Property| {
+        let mut unreached = result.covered.unreached.iter();
+        property
+            .witness
+            .is_some_and(|witness| unreached.any(|other| other.name == witness.name))
+    };
+    let unexercised = result.job.search.focus.iter().filter(is_unexercised);
+    unexercised.map(|property| property.name).collect()
+}
 
 /// Says why a sample proves too little, if it does.
 fn why_vacuous(result: &GuidedResult) -> Option<String> {
@@ -36,7 +154,7 @@ fn why_vacuous(result: &GuidedResult) -> Option<String> {
 }
 
 /// Explains the verdict in one sentence.
-pub(crate) fn explanation(result: &GuidedResult) -> String {
+pub(super) fn explanation(result: &GuidedResult) -> String {
     match (&result.found, undecided(&result.covered)) {
         (Some(Found { violation, .. }), _) if violation.property.is_liveness() => {
             violation.why.clone()
@@ -53,168 +171,6 @@ pub(crate) fn explanation(result: &GuidedResult) -> String {
     }
 }
 
-/// Returns the result as text for people. `trace` is the path of the run's counterexample.
-pub(crate) fn text(
-    result: &GuidedResult,
-    plan: &Plan,
-    trace: Option<&Path>,
-    console: &Console,
-) -> String {
-    let without = plan
-        .without
-        .map_or_default(|rule| labeled("without", rule.name));
-    let Some((Found { bounds, violation }, trace)) = result.found.as_ref().zip(trace) else {
-        let warning = unexercised_warning(&result.covered, &plan.request.properties());
-        return without + &coverage(&result.covered, result.seed()) + &warning;
-    };
-    let heading = format!(
-        "{}\n{without}{}\n",
-        listed("world", &[bounds.to_string()]),
-        listed("search", &effort(&result.covered, result.seed()))
-    );
-    format!(
-        "{}{}trace   {}\n",
-        fit(&heading),
-        counterexample(
-            &Execution::of_violation(violation),
-            violation.property,
-            plan.without,
-            console
-        ),
-        trace.display()
-    )
-}
-
-/// Says what a sample has searched in vain, for the summary of a run of all suites.
-pub(crate) fn summary(result: &GuidedResult) -> Option<String> {
-    let worlds = result.covered.worlds;
-    Some(match result.job.sample?.subject {
-        Subject::Damage => format!(
-            "guarantees and progress in {} more random worlds",
-            grouped(worlds)
-        ),
-        // The first is too short to mention. The second shares a line with the worlds that check progress.
-        Subject::Anything | Subject::Progress => return None,
-        Subject::PairsOfFeatures => format!(
-            "safety in {} random worlds, with {}",
-            grouped(worlds),
-            pairs(&result.covered)
-        ),
-        Subject::ServerDefaults => {
-            format!("safety in {worlds} larger worlds with the servers' default settings")
-        }
-        Subject::Growth => "growing from 3 to 5 voters is safe, also when leaders change".into(),
-    })
-}
-
-/// Returns one line for `-w simple`.
-pub(crate) fn line(result: &GuidedResult) -> String {
-    let Covered {
-        worlds,
-        steps,
-        elapsed,
-        ..
-    } = &result.covered;
-    let seconds = elapsed.as_secs_f64();
-    format!(
-        "{}\trandom\t{worlds} worlds\t{steps}\t{seconds:.1}\n",
-        result.verdict()
-    )
-}
-
-/// Returns the part of the run's page.
-pub(crate) fn part(result: &GuidedResult, trace: Option<&Path>) -> Part {
-    Part {
-        title: format!(
-            "{}: random executions, in worlds that the search has drawn",
-            result.job.sample.map_or("random", |sample| sample.name)
-        ),
-        verdict: Some(result.verdict()),
-        text: vec![format!("Result: {}.", explanation(result))],
-        evidence: coverage(&result.covered, result.seed())
-            .lines()
-            .map(String::from)
-            .collect(),
-        has_columns: true,
-        links: Vec::from_iter(link(STEP_BY_STEP, trace_of(result.verdict(), trace))),
-        ..Part::default()
-    }
-}
-
-pub(crate) fn result_json(result: &GuidedResult, trace: Option<&Path>) -> Value {
-    let mut json = json(&result.covered, result.seed());
-    json["verdict"] = json!(result.verdict());
-    if let Some(sample) = result.job.sample {
-        json["name"] = json!(sample.name);
-        json["fails_without"] = json!(
-            sample
-                .rule
-                .filter(|_| result.verdict() == Verdict::Verified)
-        );
-    }
-    if let Some((Found { bounds, violation }, trace)) = result.found.as_ref().zip(trace) {
-        json["violation"] = json!({
-            "property": violation.property.name,
-            "world": bounds.to_string(),
-            "bounds": bounds,
-            "steps": violation.steps(),
-            "trace": trace,
-        });
-    }
-    json
-}
-
-/// Says how far a search has come.
-pub(crate) fn progress(covered: &Covered, guided: &Guided) -> String {
-    format!(
-        "{} s · {} % of the {}budget · {}",
-        covered.elapsed.as_secs(),
-        covered.work * 100 / guided.budget,
-        if matches!(guided.aim, Aim::OpenEnded) {
-            "default "
-        } else {
-            ""
-        },
-        if covered.is_stuck {
-            "a cluster is stuck; is a guarantee broken, too?".into()
-        } else {
-            format!(
-                "{} random steps in {} worlds",
-                grouped(covered.steps),
-                grouped(covered.worlds)
-            )
-        }
-    )
-}
-
-/// Returns the lines that say what a search has covered in vain.
-pub(crate) fn coverage(covered: &Covered, seed: u64) -> String {
-    let mut lines = vec![
-        listed("search", &effort(covered, seed)),
-        listed(
-            "",
-            &[
-                format!("{} % of the default budget", budget_percent(covered)),
-                format!("{} used together", pairs(covered)),
-            ],
-        ),
-    ];
-
-    let largest = covered.complete.iter().max_by_key(|(_, states)| states);
-    if let Some((bounds, states)) = largest {
-        let worlds = counted(covered.complete.len(), "small world");
-        let states = grouped(*states);
-        lines.push(listed(
-            "",
-            &[format!(
-                "all states of {worlds}, the largest with {states} states:"
-            )],
-        ));
-        lines.push(listed("", &[bounds.to_string()]));
-    }
-    fit(&(lines.join("\n") + "\n"))
-}
-
 /// Says why a search has not done the work that an ending such as "not found" stands for. `None` if it has.
 pub(crate) fn undecided(covered: &Covered) -> Option<String> {
     let percent = budget_percent(covered);
@@ -227,72 +183,6 @@ pub(crate) fn undecided(covered: &Covered) -> Option<String> {
     ))
 }
 
-/// Returns those of the `properties` that no execution has put to the test.
-pub(crate) fn unexercised(
-    covered: &Covered,
-    properties: &[&'static Property],
-) -> Vec<&'static str> {
-    let is_unexercised = |property: &&&Property| {
-        let mut unreached = covered.unreached.iter();
-        property
-            .witness
-            .is_some_and(|witness| unreached.any(|other| other.name == witness.name))
-    };
-    let unexercised = properties.iter().filter(is_unexercised);
-    unexercised.map(|property| property.name).collect()
-}
-
-/// Warns of the `properties` that have held only vacuously. The text is empty if there are none.
-pub(crate) fn unexercised_warning(covered: &Covered, properties: &[&'static Property]) -> String {
-    let names = unexercised(covered, properties)
-        .into_iter()
-        .map(quoted_name);
-    match enumerated(names) {
-        names if names.is_empty() => names,
-        names => labeled("warning", &format!("The search did not exercise {names}.")),
-    }
-}
-
-pub(crate) fn json(covered: &Covered, seed: u64) -> Value {
-    let world = |(bounds, states)| json!({"bounds": bounds, "states": states});
-    let missing = covered
-        .pairs
-        .missing()
-        .map(|pair| pair.names().collect::<Value>());
-    json!({
-        "seed": seed,
-        "worlds": covered.worlds,
-        "steps": covered.steps,
-        "budget_percent": budget_percent(covered),
-        "undecided": covered.stopped_by.is_some(),
-        "seconds": covered.elapsed.as_secs_f64(),
-        "complete_worlds": covered.complete.iter().cloned().map(world).collect::<Value>(),
-        "unused_pairs": missing.collect::<Value>(),
-    })
-}
-
-/// Describes how much a search has done, as the items of a list.
-fn effort(covered: &Covered, seed: u64) -> Vec<String> {
-    vec![
-        format!(
-            "{} in {}",
-            counted(grouped(covered.steps), "random step"),
-            counted(grouped(covered.worlds), "world")
-        ),
-        format!("seed {seed}"),
-        format!("{:.1} s", covered.elapsed.as_secs_f64()),
-    ]
-}
-
 fn budget_percent(covered: &Covered) -> u64 {
     covered.work * 100 / DEFAULT_BUDGET
-}
-
-/// Says how many pairs of features were used together.
-fn pairs(covered: &Covered) -> String {
-    let all = FeaturePairs::default().missing().count();
-    match covered.pairs.missing().count() {
-        0 => format!("all {all} pairs of features"),
-        missing => format!("{} of {all} pairs of features", all - missing),
-    }
 }

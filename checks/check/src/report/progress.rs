@@ -1,70 +1,68 @@
-//! The output while a plan runs: a line of progress, and the rows of the main properties.
+//! The line of progress while a plan runs.
 
-use raftlab_common::Verdict;
-use raftlab_common::format::{grouped, size};
+use raftlab_common::format::{counted, grouped, size};
 use raftlab_engine::Progress;
-use raftlab_guided::Aim;
-use raftlab_suites::main_checks::MAIN_CHECKS;
-use raftlab_terminal::console::Console;
+use raftlab_guided::{Aim, Covered, Guided};
 
-use super::guided;
-use super::main_properties::{FAULTS, HEADING, row};
-use super::text::mark;
-use crate::run::{Activity, MainResult};
+use crate::plan::Plan;
+use crate::run::{Activity, Done};
 
-/// The results of the main properties so far, in the order of [`MAIN_CHECKS`].
-#[derive(Default)]
-pub(crate) struct Rows([Option<MainResult>; MAIN_CHECKS.len()]);
+/// Percentage of a plan's effort that must be done before the remaining time is estimated.
+const ESTIMATE_FROM_PERCENT: u64 = 10;
 
-impl Rows {
-    /// Stores a result, and returns the text of each row that is no longer waiting for an earlier one.
-    pub fn add(&mut self, result: &MainResult, console: &Console) -> String {
-        let shown = self.finished().count();
-        let position = MAIN_CHECKS
-            .iter()
-            .position(|main| main.rule == result.check.rule);
-        self.0[position.unwrap_or_default()] = Some(result.clone());
-
-        let mut text = String::new();
-        for (position, main) in self.finished().enumerate().skip(shown) {
-            if position == 0 {
-                text += HEADING;
-            }
-            text += &row(main, &mark(main.verdict, console));
-            if position + 1 == MAIN_CHECKS.len() {
-                text += FAULTS;
-            }
-        }
-        text
-    }
-
-    /// Returns the results up to the first one that is missing. A search that another job has ended counts as missing,
-    /// because the violation of that job is what matters.
-    fn finished(&self) -> impl Iterator<Item = &MainResult> {
-        let results = self.0.iter().map_while(Option::as_ref);
-        results.take_while(|result| result.verdict != Verdict::Incomplete)
-    }
-}
-
-/// Returns the line about an `activity`, when this many of all `jobs` have `started`.
-pub(crate) fn line(activity: Activity, started: usize, jobs: usize) -> String {
+/// Returns the line about an `activity`, when this much of a `plan` is `done`. It counts what the verdict will count.
+pub(crate) fn line(activity: Activity, done: Done, plan: &Plan) -> String {
+    let jobs = plan.jobs.len();
     let text = match activity {
         Activity::OneServer(check) => format!("one server · {check}"),
         Activity::SecondOpinion => "stateright's own checker".into(),
         Activity::Refuting(main) => format!("without {}", main.rule),
+        Activity::Exploring(name, _) if plan.side_by_side > 1 => name.into(),
         Activity::Exploring(name, progress) => format!("{name} · {}", describe(progress)),
         Activity::Sampling(search, covered)
             if jobs == 1 || matches!(search.aim, Aim::ViolationOrMistake) =>
         {
-            guided::progress(covered, search)
+            return of_guided(covered, search);
         }
         Activity::Sampling(..) => "a sample of random worlds".into(),
         Activity::Shrinking => "shrinking the counterexample".into(),
     };
-    match jobs {
-        1 => text,
-        _ => format!("{started} of {jobs} · {text}"),
+
+    let mut parts = Vec::new();
+    let worlds = plan.worlds().count();
+    if worlds > 1 {
+        let states = grouped(done.states);
+        parts.push(format!(
+            "{} of {worlds} worlds, {states} states",
+            done.worlds
+        ));
     }
+    if jobs > 1 && 100 * done.effort >= ESTIMATE_FROM_PERCENT * plan.effort() {
+        let seconds = done.elapsed.as_secs() * (plan.effort() - done.effort) / done.effort;
+        parts.push(match seconds {
+            ..90 => format!("roughly {} s left", seconds.next_multiple_of(5).max(5)),
+            _ => format!("roughly {} left", counted(seconds.div_ceil(60), "minute")),
+        });
+    }
+    parts.push(text);
+    parts.join(" · ")
+}
+
+/// Says how far a guided search has come.
+fn of_guided(covered: &Covered, guided: &Guided) -> String {
+    let budget = match guided.aim {
+        Aim::OpenEnded => "default budget",
+        _ => "budget",
+    };
+    let result = if covered.is_stuck {
+        "a cluster is stuck; is a guarantee broken, too?".into()
+    } else {
+        let steps = grouped(covered.steps);
+        format!("{steps} random steps in {} worlds", grouped(covered.worlds))
+    };
+    let percent = covered.work * 100 / guided.budget;
+    let seconds = covered.elapsed.as_secs();
+    format!("{seconds} s · {percent} % of the {budget} · {result}")
 }
 
 /// Describes the progress: states, rate, depth, memory, and the share of duplicates.

@@ -1,144 +1,138 @@
-//! The results of `check weaken`, as text and as JSON.
+//! The report of `check weaken`.
 
-use std::path::Path;
+use std::collections::BTreeMap;
+use std::path::PathBuf;
 
+use raftlab_actors::Bounds;
 use raftlab_common::Verdict;
 use raftlab_common::format::grouped;
 use raftlab_search::SearchResult;
-use raftlab_suites::experiment::Experiment;
-use raftlab_terminal::console::{Console, fit};
 use raftlab_traces::execution::Execution;
-use raftlab_traces::gallery::Counterexample;
-use serde_json::{Value, json};
+use raftlab_viewer::stream::Stream;
+use serde::Serialize;
 
-use super::text::{Detail, listed, mark, missing_features, picture};
+use super::note::{Note, by_label, missing_features};
 use super::world::why_incomplete;
-use crate::plan::Trial;
+use crate::plan::{Plan, Trial};
+use crate::run::TrialResult;
 
-/// Names the properties that are checked without the rule.
-fn property_names(trial: &Trial) -> String {
-    let properties = trial.request.properties();
-    let names: Vec<_> = properties.iter().map(|property| property.name).collect();
-    if names.is_empty() {
-        trial.entry.property.into()
-    } else {
-        names.join(" or ")
-    }
+/// The result of the search without a rule.
+#[derive(Serialize)]
+pub(crate) struct Attempt {
+    pub rule: &'static str,
+    bounds: Bounds,
+    bug: &'static str,
+    way: String,
+    /// The property that is violated, or else those that were checked.
+    pub property: String,
+    violated: bool,
+    steps: Option<usize>,
+    shortest: bool,
+    states: u64,
+    states_full: u64,
+    seconds: f64,
+    /// The outcome: as a verdict, in a word or two, and as a sentence.
+    #[serde(skip)]
+    pub outcome: (Verdict, String, String),
+    #[serde(skip)]
+    pub notes: Vec<Note>,
+    #[serde(skip)]
+    pub picture: Option<Stream>,
 }
 
-/// Describes the search without the rule, and draws its counterexample.
-pub(crate) fn outcome_without_rule(
-    trial: &Trial,
-    result: &SearchResult,
-    console: &Console,
-) -> String {
-    let Counterexample { name, bounds, .. } = &trial.entry;
-    let properties = property_names(trial);
-    let world = listed("world", &[bounds.to_string()]);
-    let headline = |verdict, outcome: String| {
-        fit(&format!(
-            "{} {name}: {outcome}\n{world}\n",
-            mark(verdict, console)
-        ))
-    };
-
-    if let Some(violation) = &result.violation {
-        let steps = violation.steps();
-        let property = violation.property;
-        let outcome = format!(
-            "without this rule, {} is violated after {steps} steps",
-            property.name
-        );
-        let picture = picture(
-            &trial
-                .entry
-                .stream_of(&Execution::of_violation(violation), property),
-            console,
-        );
-        return format!(
-            "{}\n{picture}\n",
-            headline(Verdict::ViolatedAsExpected, outcome)
-        );
-    }
-
-    if !result.is_complete() {
-        let outcome = format!(
-            "it is not known whether {properties} fails without this rule: {}",
-            why_incomplete(result)
-        );
-        return headline(Verdict::Incomplete, outcome);
-    }
-
-    // The search is complete, so this world does not show what the rule is for. List what cannot happen in the world.
-    let outcome = format!(
-        "in this world, no execution violates {properties}, even without this rule. Nothing else was checked"
-    );
-    headline(Verdict::Vacuous, outcome)
-        + &missing_features(bounds.allowed_features(), Detail::Usual)
-        + "\n"
+/// The result of both searches for one rule.
+#[derive(Serialize)]
+pub(crate) struct TrialReport {
+    #[serde(flatten)]
+    pub without_rule: Attempt,
+    pub verdict: Verdict,
+    pub trace: Option<PathBuf>,
+    pub holds_with_rule: bool,
+    states_with_rule: u64,
+    states_with_rule_full: u64,
+    hints: BTreeMap<&'static str, String>,
+    /// The outcome with all rules enabled, as a sentence, and the commands that may help.
+    #[serde(skip)]
+    pub with_rule: (String, Vec<Note>),
 }
 
-/// Describes the search with all rules enabled.
-pub(crate) fn outcome_with_rule(result: &SearchResult) -> String {
-    let states = grouped(result.report.progress.states);
-    let outcome = match &result.violation {
-        Some(violation) => format!("{} is violated", violation.property.name),
-        None if result.is_complete() => {
-            format!("no violation in all {states} states of the same world")
+impl Attempt {
+    pub fn of(trial: &Trial, result: &SearchResult) -> Attempt {
+        let entry = &trial.entry;
+        let violation = result.violation.as_ref();
+        let named = trial.request.properties();
+        let named: Vec<_> = named.iter().map(|property| property.name).collect();
+        let property = match violation {
+            Some(violation) => violation.property.name.into(),
+            None if named.is_empty() => entry.property.into(),
+            None => named.join(" or "),
+        };
+
+        let mut notes = vec![Note::list("world", [&entry.bounds])];
+        let outcome = if let Some(violation) = violation {
+            let steps = format!("{} steps", violation.steps());
+            let text = format!("without this rule, {property} is violated after {steps}");
+            (Verdict::ViolatedAsExpected, steps, text)
+        } else if result.is_complete() {
+            // This world does not show what the rule is for, so list what cannot happen in it.
+            notes.extend(missing_features(entry.bounds.allowed_features()));
+            let text = format!(
+                "in this world, no execution violates {property}, even without this rule. Nothing else was checked"
+            );
+            (Verdict::Vacuous, "no violation".into(), text)
+        } else {
+            let why = why_incomplete(result);
+            let text = format!("it is not known whether {property} fails without this rule: {why}");
+            (Verdict::Incomplete, "undecided".into(), text)
+        };
+
+        Attempt {
+            rule: entry.name,
+            bounds: entry.bounds.clone(),
+            bug: entry.bug,
+            way: entry.weakening.to_string(),
+            property,
+            violated: violation.is_some(),
+            steps: violation.map(raftlab_actors::Violation::steps),
+            shortest: violation.is_some_and(|violation| violation.shortest),
+            states: result.report.progress.states,
+            states_full: result.report.full_states,
+            seconds: result.report.progress.elapsed.as_secs_f64(),
+            outcome,
+            notes,
+            picture: violation
+                .map(|found| entry.stream_of(&Execution::of_violation(found), found.property)),
         }
-        None => why_incomplete(result),
-    };
-    fit(&format!("With the rule: {outcome}.\n"))
+    }
 }
 
-/// Returns the result of a trial in one line.
-pub(crate) fn line(trial: &Trial, experiment: &Experiment, console: &Console) -> String {
-    let name = trial.entry.name;
-    let property = property_names(trial);
-    let mark = mark(experiment.verdict(), console);
-    let steps = match steps_to_violation(experiment) {
-        Some(steps) => format!("{steps} steps"),
-        None if experiment.without_rule.is_complete() => "no violation".to_string(),
-        None => "undecided".to_string(),
-    };
-    let doubt = if experiment.with_rule.is_complete() {
-        ""
-    } else {
-        " (not verified with the rule)"
-    };
-    format!("{mark} {name:28} {steps:>8}  {property}{doubt}\n")
-}
+impl TrialReport {
+    /// Creates the report of a `result`, whose trace is not saved yet.
+    pub fn of(plan: &Plan, result: &TrialResult) -> TrialReport {
+        let experiment = result.experiment();
+        let with_rule = experiment.with_rule;
+        let states = with_rule.report.progress.states;
+        let outcome = match &with_rule.violation {
+            Some(violation) => format!("{} is violated", violation.property.name),
+            None if with_rule.is_complete() => {
+                format!(
+                    "no violation in all {} states of the same world",
+                    grouped(states)
+                )
+            }
+            None => why_incomplete(with_rule),
+        };
 
-/// Returns the result of a trial as JSON.
-pub(crate) fn json(experiment: &Experiment, trace_path: Option<&Path>) -> Value {
-    let entry = experiment.entry;
-    let violation = experiment.without_rule.violation.as_ref();
-    let without = &experiment.without_rule.report;
-    let with = &experiment.with_rule.report;
-
-    // In `states`, symmetric states count once. In `states_full`, they count separately.
-    json!({
-        "rule": entry.name,
-        "bounds": entry.bounds,
-        "bug": entry.bug,
-        "way": entry.weakening.to_string(),
-        "property": violation.map_or(entry.property, |violation| violation.property.name),
-        "verdict": experiment.verdict(),
-        "violated": violation.is_some(),
-        "steps": steps_to_violation(experiment),
-        "trace": trace_path.map(Path::to_string_lossy),
-        "shortest": violation.is_some_and(|violation| violation.shortest),
-        "states": without.progress.states,
-        "states_full": without.full_states,
-        "seconds": without.progress.elapsed.as_secs_f64(),
-        "holds_with_rule": experiment.with_rule.is_complete(),
-        "states_with_rule": with.progress.states,
-        "states_with_rule_full": with.full_states,
-    })
-}
-
-/// Returns the length of the counterexample without the rule, if there is one.
-fn steps_to_violation(experiment: &Experiment) -> Option<usize> {
-    let violation = experiment.without_rule.violation.as_ref()?;
-    Some(violation.steps())
+        let hints = plan.hints_for_trial(result.trial, &experiment);
+        TrialReport {
+            without_rule: Attempt::of(result.trial, &result.without_rule),
+            verdict: experiment.verdict(),
+            trace: None,
+            holds_with_rule: with_rule.is_complete(),
+            states_with_rule: states,
+            states_with_rule_full: with_rule.report.full_states,
+            hints: by_label(&hints),
+            with_rule: (outcome, hints.iter().map(Note::from).collect()),
+        }
+    }
 }

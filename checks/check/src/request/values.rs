@@ -162,6 +162,18 @@ impl Request {
         }
     }
 
+    /// Returns the request that opens the same world in the Explorer.
+    #[must_use]
+    pub fn exploring(&self) -> Request {
+        let address = crate::cli::ADDRESS.into();
+        Request {
+            task: Task::Explore { address, at: None },
+            start: self.start.clone(),
+            subject: self.subject.clone(),
+            ..Request::default()
+        }
+    }
+
     /// Returns the names of the only properties to check: those of `--property`, and that which has chosen the worlds.
     pub fn property_names(&self) -> Vec<PropertyName> {
         let mut names = self.subject.properties.clone();

@@ -117,6 +117,12 @@ impl WorldResult<'_> {
             .map_or(Verdict::Error, SearchResult::verdict)
     }
 
+    /// Returns the number of states that were visited.
+    pub fn states(&self) -> u64 {
+        let result = self.result.as_ref();
+        result.map_or(0, |result| result.report.progress.states)
+    }
+
     /// Returns the suite under which reports list this world.
     pub fn suite(&self) -> &'static Suite {
         self.job.world.suite()

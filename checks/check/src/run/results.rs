@@ -40,6 +40,8 @@ pub struct Results<'p> {
     pub answer: Option<(Question, Answer<Covered>)>,
     /// Properties, obligations and witnesses that were broken or missed, whether they are allowed or not.
     pub deviations: Vec<Deviation>,
+    /// Jobs that have not begun, or that a limit has stopped.
+    pub unfinished: Vec<&'p Job>,
     /// True if the run has ended before all its jobs were done.
     pub is_cut_short: bool,
     /// Duration of the run.
@@ -72,11 +74,17 @@ impl<'p> Results<'p> {
             trials: Vec::new(),
             answer: None,
             deviations: Vec::new(),
+            unfinished: plan.jobs.iter().collect(),
             is_cut_short: outcomes.len() < plan.jobs.len(),
             seconds: elapsed.as_secs_f64(),
         };
 
         for (job, outcome, names) in outcomes {
+            if outcome.verdict() != Verdict::Incomplete {
+                results
+                    .unfinished
+                    .retain(|other| !std::ptr::eq(*other, job));
+            }
             for name in names {
                 let job = job.clone();
                 results.deviations.push(Deviation { name, job });
@@ -163,6 +171,11 @@ impl<'p> Results<'p> {
         let results = self.searches();
         let is_too_large = |result: &&SearchResult| result.report.limit == Some(Limit::States);
         results.iter().any(is_too_large) && !results.iter().any(|result| result.is_endless)
+    }
+
+    /// Returns the number of states in all worlds.
+    pub fn states(&self) -> u64 {
+        self.worlds.iter().map(WorldResult::states).sum()
     }
 
     /// Returns the searches of the worlds that have not failed.

@@ -1,9 +1,10 @@
 //! Runs the jobs of a plan.
 
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Instant;
 
+use parking_lot::Mutex;
 use raftlab_actors::{Allowed, Setup};
 use raftlab_common::{Failure, Verdict, exit};
 use raftlab_engine::AuditSample;
@@ -14,7 +15,7 @@ use raftlab_suites::second_opinion::SecondOpinion;
 use rayon::ThreadPoolBuilder;
 use rayon::prelude::*;
 
-use super::events::{Activity, Event};
+use super::events::{Activity, Done, Event};
 use super::outcomes::{GuidedResult, MainResult, Outcome, TrialResult, WorldResult};
 use super::results::Results;
 use crate::plan::{GuidedJob, Job, Plan, Trial, WorldJob, is_same_search};
@@ -27,8 +28,8 @@ struct Shared<'a> {
     cancellations: Vec<Cancellation>,
     /// Steps that the searches of all jobs test for determinism and symmetry.
     audits: Arc<AuditSample>,
-    /// Number of jobs that have started.
-    started: AtomicUsize,
+    start: Instant,
+    done: Mutex<Done>,
     /// True once a world has shown what the disabled rule protects.
     is_rule_noticed: AtomicBool,
     /// For each job that is a trial, the result of its search with the rule.
@@ -60,7 +61,8 @@ pub fn run<'p>(
         observer,
         cancellations: plan.jobs.iter().map(|_| cancellation.child()).collect(),
         audits: Arc::default(),
-        started: AtomicUsize::new(0),
+        start: Instant::now(),
+        done: Mutex::default(),
         is_rule_noticed: AtomicBool::new(false),
         with_rule: vec![OnceLock::new(); plan.jobs.len()],
     };
@@ -68,7 +70,6 @@ pub fn run<'p>(
     if reductions.is_some_and(|reductions| reductions.all_premises) {
         shared.audits.include_all();
     }
-    let start = Instant::now();
     let runner = |position| Runner {
         shared: &shared,
         position,
@@ -105,7 +106,7 @@ pub fn run<'p>(
         (&plan.jobs[position], outcome, broken)
     };
     let outcomes = outcomes.into_iter().map(with_record).collect();
-    Ok(Results::new(plan, outcomes, start.elapsed()))
+    Ok(Results::new(plan, outcomes, shared.start.elapsed()))
 }
 
 /// Keeps only the first outcome that has decided the run and the verified ones before it, if some job has decided it.
@@ -127,12 +128,19 @@ impl Runner<'_> {
             return None;
         }
 
-        self.shared.started.fetch_add(1, Ordering::Relaxed);
         let outcome = catching_panics(|| self.carry_out(job));
         match &outcome {
             Ok(outcome) if outcome.decides() => self.stop_jobs_from(self.position + 1),
             Ok(_) => {}
             Err(_) => self.stop_jobs_from(0),
+        }
+
+        let mut done = self.shared.done.lock();
+        done.effort += job.effort();
+        done.elapsed = self.shared.start.elapsed();
+        if let Ok(Outcome::World(world)) = &outcome {
+            done.worlds += 1;
+            done.states += world.states();
         }
         Some(outcome)
     }
@@ -321,8 +329,8 @@ impl Runner<'_> {
     }
 
     fn tell(&self, activity: Activity) {
-        let started = self.shared.started.load(Ordering::Relaxed);
-        (self.shared.observer)(Event::Working(started, activity));
+        let done = *self.shared.done.lock();
+        (self.shared.observer)(Event::Working(done, activity));
     }
 
     /// Returns a `method` that obeys the cancellation of this job, and shares the run's sample of audits.

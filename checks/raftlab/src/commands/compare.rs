@@ -9,7 +9,7 @@ use raftlab_common::{Failure, exit};
 use raftlab_runner::{Report, Verdict};
 use raftlab_terminal::console::{Console, columns, rerun, wrap_words};
 use raftlab_terminal::{Common, written};
-use raftlab_viewer::overview::{self, Comparison, Part};
+use raftlab_viewer::overview::{self, Cell, Part, Table, Tone};
 
 use self::figures::{capitalized, figures};
 use super::run::Variant;
@@ -96,7 +96,7 @@ pub fn compare(args: &CompareArgs, common: &Common, console: &Console) -> Result
     };
     let in_figures = Part {
         title: "In figures".into(),
-        table,
+        tables: vec![page_table(&table)],
         ..Part::default()
     };
     let parts = [a.part("a"), b.part("b"), in_figures];
@@ -214,6 +214,13 @@ fn conclusion(a: &Side, b: &Side) -> String {
     )
 }
 
+/// A row of the table: a name, and a value for each run.
+struct Comparison {
+    cells: [String; 3],
+    /// True if the difference matters.
+    differs: bool,
+}
+
 /// Returns the rows of the table: the settings, the verdicts, and each figure that one of the runs has.
 fn rows(a: &Side, b: &Side) -> Vec<Comparison> {
     let head = Comparison {
@@ -251,4 +258,19 @@ fn cells(row: &Comparison) -> Vec<String> {
     let [name, a, b] = row.cells.clone();
     let mark = if row.differs { "≠" } else { "" };
     vec![name, mark.into(), a, b]
+}
+
+/// Returns the table for the page, where a difference is bold. The first of the `rows` is its head.
+fn page_table(rows: &[Comparison]) -> Table {
+    let cells = |row: &Comparison| {
+        let [name, a, b] = row.cells.clone().map(Cell::text);
+        let tone = if row.differs {
+            Tone::Strong
+        } else {
+            Tone::Plain
+        };
+        vec![name, a.in_tone(tone), b.in_tone(tone)]
+    };
+    let head = rows[0].cells.each_ref().map(String::as_str);
+    Table::new(&head, rows[1..].iter().map(cells))
 }

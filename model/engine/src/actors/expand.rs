@@ -340,6 +340,9 @@ impl<'m, const W: usize> Worker<Caches<'m, W>> {
                 let taken = &mut tally.taken[usize::from(kind)];
                 *taken = taken.wrapping_add(times * u64::from(count));
             }
+            for &(kind, count) in &summary.idle {
+                tally.idle[usize::from(kind)] += times * u64::from(count);
+            }
             for &(kind, count) in &summary.no_ops {
                 tally.no_ops[usize::from(kind)] += times * u64::from(count);
             }

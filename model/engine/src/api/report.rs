@@ -1,5 +1,6 @@
 //! Progress of a running exploration, and the report at its end.
 
+use std::ops::Add;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -73,25 +74,38 @@ pub struct Level {
 }
 
 /// Counts for one kind of action.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Coverage {
-    /// Name of the kind, from [`System::kinds`](crate::System::kinds).
-    pub kind: &'static str,
     /// Number of times that an action of this kind was enabled in an expanded state. Actions that would leave the
     /// model's boundary do not count.
     pub enabled: u64,
     /// Number of times that an action of this kind was taken as a step. Actions that an actor ignores are enabled, but
     /// not taken.
     pub taken: u64,
+    /// Number of those steps in which the actor has neither changed nor sent anything, but only used up a message or a budget.
+    pub idle: u64,
     /// Depth of the first state that an action of this kind led to, or `None` if none was taken.
     pub first_depth: Option<u32>,
+}
+
+impl Add for Coverage {
+    type Output = Coverage;
+
+    fn add(self, other: Coverage) -> Coverage {
+        Coverage {
+            enabled: self.enabled + other.enabled,
+            taken: self.taken + other.taken,
+            idle: self.idle + other.idle,
+            first_depth: self.first_depth.into_iter().chain(other.first_depth).min(),
+        }
+    }
 }
 
 /// Property name under which panics of the model's code are reported.
 pub const PANIC: &str = "the model's code does not panic";
 
 /// Disk statistics of an exploration.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Spilled {
     /// Number of times that the table of known states was written to disk.
     pub runs: u64,
@@ -172,7 +186,7 @@ pub struct Report<S: Explorable> {
     pub growing: Vec<Growth>,
     /// Counts for each level.
     pub levels: Vec<Level>,
-    /// Counts for each kind of action.
+    /// Counts for each [kind](crate::System::kind) of action.
     pub coverage: Vec<Coverage>,
     /// Expected number of states that were missed because another state had the same fingerprint. 0 in exact mode
     /// without symmetry.

@@ -141,13 +141,14 @@ pub trait System: Sync {
         spent.to_vec()
     }
 
-    /// Returns the names of the kinds of actions, for [`Report::coverage`](crate::Report::coverage).
-    fn kinds(&self) -> &'static [&'static str] {
-        &["deliver", "drop", "timeout", "crash", "recover", "choose"]
+    /// Returns the number of kinds of action, which [`Report::coverage`](crate::Report::coverage) counts separately.
+    fn kinds(&self) -> usize {
+        6
     }
 
-    /// Returns the index of this action's kind in [`System::kinds`].
-    fn kind(&self, action: &Action<Self>) -> usize {
+    /// Returns the kind of an action at an actor in this `state`, as a number below [`System::kinds`]. The loss of a message
+    /// has no actor. The [sample of the audits](crate::AuditSample) has steps of every kind.
+    fn kind(&self, _state: Option<&State<Self>>, action: &Action<Self>) -> usize {
         match action {
             ActorModelAction::Deliver { .. } => 0,
             ActorModelAction::Drop(_) => 1,
@@ -156,12 +157,6 @@ pub trait System: Sync {
             ActorModelAction::Recover(_) => 4,
             ActorModelAction::SelectRandom { .. } => 5,
         }
-    }
-
-    /// Returns a number that is equal for actions that run much the same code at an actor in this `state`. The
-    /// [sample of the audits](crate::AuditSample) has steps of every sort. By default, it is the [kind](System::kind).
-    fn sort(&self, _state: &State<Self>, action: &Action<Self>) -> u64 {
-        self.kind(action) as u64
     }
 
     /// Returns whether this message is dead: whatever happens, delivering it will never change the receiver or make

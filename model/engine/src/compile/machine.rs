@@ -128,8 +128,8 @@ pub(crate) struct Cell {
 )]
 pub(crate) struct Tables {
     pub properties: PropertyList,
-    /// Names of the kinds of actions.
-    pub kinds: &'static [&'static str],
+    /// Number of kinds of action.
+    pub kinds: usize,
     pub actors: usize,
     pub network: NetworkKind,
     /// Symmetry group. Contains only the identity if there is no symmetry.

@@ -14,8 +14,8 @@ pub(crate) struct Facts<'a> {
     pub properties: &'a PropertyList,
     /// Place for the first error that is found in the model.
     pub error: &'a OnceLock<Error>,
-    /// Names of the kinds of actions.
-    pub kinds: &'static [&'static str],
+    /// Number of kinds of action.
+    pub kinds: usize,
     /// Number of permutations in the symmetry group.
     pub symmetry: usize,
     pub initial_states: usize,

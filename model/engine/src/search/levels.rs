@@ -75,14 +75,14 @@ impl Levels {
     }
 
     /// Returns the statistics for each kind of action.
-    pub fn coverage(&self, kinds: &[&'static str], tally: &Tally) -> Vec<Coverage> {
+    pub fn coverage(&self, tally: &Tally) -> Vec<Coverage> {
         let of_kind = |index: usize| Coverage {
-            kind: kinds[index],
             enabled: tally.taken[index] + tally.no_ops[index],
             taken: tally.taken[index],
+            idle: tally.idle[index],
             first_depth: self.first_depths[index],
         };
-        (0..kinds.len()).map(of_kind).collect()
+        (0..self.first_depths.len()).map(of_kind).collect()
     }
 }
 

@@ -176,7 +176,7 @@ impl<const W: usize, C: Send + Sync> Search<'_, W, C> {
             },
             symmetry,
             limit: self.limits.reached(),
-            coverage: self.levels.coverage(self.facts.kinds, tally),
+            coverage: self.levels.coverage(tally),
             levels: self.levels.finished().to_vec(),
             peak_bytes: self.limits.peak_bytes().max(progress.bytes),
             spilled: self.states.spilled(),

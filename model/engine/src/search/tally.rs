@@ -87,6 +87,8 @@ pub(crate) struct Tally {
     pub no_ops: Vec<u64>,
     /// Number of steps, by kind of action.
     pub taken: Vec<u64>,
+    /// Number of steps in which the actor neither changes nor sends, by kind of action.
+    pub idle: Vec<u64>,
 }
 
 impl Tally {
@@ -95,6 +97,7 @@ impl Tally {
         Tally {
             no_ops: vec![0; kinds],
             taken: vec![0; kinds],
+            idle: vec![0; kinds],
             ..Tally::default()
         }
     }
@@ -108,6 +111,9 @@ impl Tally {
         self.fresh += other.fresh;
         self.full += other.full;
         for (sum, count) in self.no_ops.iter_mut().zip(other.no_ops) {
+            *sum += count;
+        }
+        for (sum, count) in self.idle.iter_mut().zip(other.idle) {
             *sum += count;
         }
         for (sum, count) in self.taken.iter_mut().zip(other.taken) {

@@ -119,7 +119,7 @@ impl<C> Worker<C> {
     pub fn new(facts: Facts, cache: C) -> Self {
         Worker {
             cursor: Cursor::default(),
-            tally: Tally::new(facts.kinds.len()),
+            tally: Tally::new(facts.kinds),
             found: vec![None; facts.properties.count + 1],
             cache,
             cache_bytes: 0,

@@ -43,7 +43,7 @@ impl<A: Actor, H: Hash> Hash for Whole<A, H> {
 pub fn survey<S: System<History: PartialEq>>(system: &S, depth_max: Option<u32>) -> Survey {
     let model = system.model();
     let mut survey = Survey {
-        coverage: vec![(0, 0, None); system.kinds().len()],
+        coverage: vec![(0, 0, None); system.kinds()],
         ..Survey::default()
     };
 
@@ -75,7 +75,8 @@ pub fn survey<S: System<History: PartialEq>>(system: &S, depth_max: Option<u32>)
             let mut actions = Vec::new();
             model.actions(&state, &mut actions);
             for action in actions {
-                let (enabled, taken, first_depth) = &mut survey.coverage[system.kind(&action)];
+                let (enabled, taken, first_depth) =
+                    &mut survey.coverage[system.kind(None, &action)];
                 let next = model.next_state(&state, action);
                 let is_outside = |next: &_| !Model::within_boundary(model, next);
                 if next.as_ref().is_some_and(is_outside) {

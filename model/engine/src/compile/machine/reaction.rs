@@ -33,6 +33,8 @@ pub(crate) struct Reaction {
 pub(crate) enum ReactionResult {
     /// No change. stateright does not count this as a step.
     NoOp,
+    /// The search leaves out this event here, so the actor has not seen it.
+    Skipped,
     /// The actor's code panics.
     Panic(String),
     /// The actor takes a step, and sends the messages `to_self` to itself.

@@ -13,7 +13,7 @@ use super::reaction::{Reaction, ReactionResult};
 use super::{Cell, Machine};
 use crate::compile::causes::Causes;
 use crate::compile::global::Effect;
-use crate::compile::local::Outcome;
+use crate::compile::local::{Event, Outcome};
 use crate::store::hash::{Domain, content_hash};
 
 /// All steps that one actor can take from a `Cell`, while the budgets afford certain causes.
@@ -84,6 +84,8 @@ pub(crate) struct Summary {
     pub taken: KindCounts,
     /// Number of actions of each kind that the actor ignores, and that are therefore not steps.
     pub no_ops: KindCounts,
+    /// Number of steps of each kind in which the actor neither changes nor sends.
+    pub idle: KindCounts,
     /// Number of steps that are not in the row, because they change nothing, or have the same result as another one.
     pub omitted: u32,
     /// Id of the first reaction in which the actor's code panics.
@@ -236,12 +238,17 @@ impl Draft<'_> {
             ReactionResult::Step { to_self } => &to_self[..],
             ReactionResult::Loss => &[],
             ReactionResult::NoOp => return count(&mut self.summary.no_ops, reaction.kind),
+            ReactionResult::Skipped => return,
             ReactionResult::Panic(_) => {
                 self.summary.panic.get_or_insert(outcome.reaction);
                 return;
             }
         };
         count(&mut self.summary.taken, reaction.kind);
+        let is_silent = reaction.sends.is_empty() && to_self.is_empty();
+        if is_silent && !reaction.changes_actor && !matches!(reaction.event, Event::Drop(_)) {
+            count(&mut self.summary.idle, reaction.kind);
+        }
 
         // A state's fingerprint is a sum over its parts, so the search can update it by adding the difference between
         // the two cells.

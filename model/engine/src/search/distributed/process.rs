@@ -293,7 +293,7 @@ impl<const W: usize, S: Distributable<W>> Process<'_, W, S> {
         // keeps their counts, and all others start again from 0.
         if this_process != 0 {
             search.totals = Totals::new(Counts::default(), search.totals.words());
-            search.pool.gather().tally = Tally::new(search.facts.kinds.len());
+            search.pool.gather().tally = Tally::new(search.facts.kinds);
         }
         Ok(())
     }
@@ -467,7 +467,7 @@ impl<const W: usize, S: Distributable<W>> Process<'_, W, S> {
         distribution.queries += sum(|status| status.queries);
         distribution.bytes = sum(|status| status.bytes);
 
-        self.agreed.tally = Tally::new(search.facts.kinds.len());
+        self.agreed.tally = Tally::new(search.facts.kinds);
         for status in &mut statuses {
             self.agreed.tally.absorb(&mut status.tally);
             search.findings.add_reported(status.reported);

@@ -92,7 +92,7 @@ fn complete(run: &Results) -> Option<Note> {
         counted(worlds.len(), "more world"),
         counted(servers, "server")
     );
-    Some(Note::new("complete", text))
+    Some(Note::new("in full", text))
 }
 
 /// Says what the finished samples have tested.

@@ -7,6 +7,7 @@ mod conclusion;
 mod context;
 mod evidence;
 mod explore;
+mod fixed;
 mod interrupts;
 mod list;
 mod logs;
@@ -89,6 +90,7 @@ fn execute(command: Option<&Command>, context: &Context) -> Result<u8, Failure> 
     match command {
         Some(Command::Prove(args)) => return prove::prove(args, context),
         Some(Command::Logs(args)) => return logs::logs(args, context),
+        Some(Command::Replay(args)) if args.fixed => return Ok(fixed::fixed(args, context)),
         Some(Command::Replay(args)) => return replay::replay(args, context),
         Some(Command::List { what }) => list::list(*what, context),
         Some(Command::Completions { shell }) => {

@@ -7,6 +7,7 @@
 //! | `jobs.rs` | nothing: it has the types |
 //! | `run.rs`, `weaken.rs`, `random.rs` | the jobs of `check` and `check run`, of `check weaken`, and the guided searches |
 //! | `worlds.rs`, `bounds.rs`, `start.rs` | the worlds: from a name, with the given bounds, or after a saved trace |
+//! | `always.rs` | the searches for the user's own invariants |
 //! | `method.rs` | engine, threads, reductions and limits |
 //! | `turns.rs` | the order of the jobs on a changed core |
 //! | `follow_up.rs` | what follows a result |
@@ -14,6 +15,7 @@
 //! | `hints.rs` | the requests that are suggested after a result |
 
 mod allowances;
+mod always;
 mod bounds;
 mod follow_up;
 mod hints;
@@ -29,5 +31,5 @@ mod worlds;
 
 pub use self::follow_up::{FollowUp, Gravity, Stage, Standing};
 pub use self::hints::Hint;
-pub use self::jobs::{GuidedJob, Job, Plan, Trial, World, WorldJob};
+pub use self::jobs::{AlwaysJob, GuidedJob, Job, Plan, Trial, World, WorldJob};
 pub(crate) use self::worlds::{can_show, disable, is_same_search};

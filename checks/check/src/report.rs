@@ -3,15 +3,17 @@
 //! | file | subject |
 //! |---|---|
 //! | `of_run.rs` | the report of `check` and `check run`; start here |
-//! | `job.rs` | one search in it: `world.rs`, `guided.rs` or `one_server.rs` |
+//! | `job.rs` | one search in it: `world.rs`, `always.rs`, `guided.rs` or `one_server.rs` |
 //! | `verdict.rs`, `scope.rs` | the sentence beside the verdict; what was searched, and what was not |
 //! | `properties.rs`, `main_properties.rs`, `coverage.rs` | its tables |
 //! | `evidence.rs`, `damage.rs` | its counterexample; what clients would notice |
 //! | `allowances.rs`, `changed_core.rs` | what concerns a changed core |
 //! | `trial.rs`, `of_question.rs`, `answer.rs` | the reports of `check weaken` and `check ask` |
+//! | `replayed.rs`, `readings.rs` | the outcome of a replay; the values that it shows |
 //! | `note.rs`, `progress.rs` | the lines that reports consist of; the line while a plan runs |
 
 pub(crate) mod allowances;
+mod always;
 pub(crate) mod answer;
 pub(crate) mod changed_core;
 pub(crate) mod coverage;
@@ -26,6 +28,8 @@ pub(crate) mod of_run;
 pub(crate) mod one_server;
 pub(crate) mod progress;
 pub(crate) mod properties;
+mod readings;
+pub(crate) mod replayed;
 mod scope;
 pub(crate) mod trial;
 pub(crate) mod verdict;

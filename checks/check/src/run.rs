@@ -7,6 +7,6 @@ mod results;
 mod runner;
 
 pub use self::events::{Activity, Done, Event};
-pub use self::outcomes::{GuidedResult, MainResult, TrialResult, WorldResult};
+pub use self::outcomes::{AlwaysResult, GuidedResult, MainResult, TrialResult, WorldResult};
 pub use self::results::{Deviation, Results, overall};
 pub use self::runner::run;

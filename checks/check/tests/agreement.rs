@@ -11,7 +11,7 @@ use crate::command::{exit, scratch, stdout};
 const COMMANDS: [&str; 20] = [
     "run",
     "run --servers 3 --max-crashes 1",
-    "run --servers 1 --max-term 3",
+    "run --servers 1 --max-term 3 --always 'a.commitIndex <= a.lastIndex'",
     "run --servers 2 --network ordered --max-heartbeats 1 -v",
     "run --max-term 1 --engine stateright-bfs",
     "run --max-term 1 --unreduced --fingerprints",

@@ -2,12 +2,14 @@
 
 mod agreement;
 mod allow;
+mod always;
 mod ask;
 mod claims;
 mod command;
 mod damage;
 mod explorer;
 mod files;
+mod fixed;
 mod follow_up;
 mod options;
 mod plan;

@@ -183,6 +183,7 @@ fn the_reductions_follow_from_the_request() {
     ] {
         let reductions = match &plan(command).jobs[0] {
             Job::World(job) => job.method.reductions,
+            Job::Always(job) => job.method.reductions,
             Job::Trial(trial) => trial.method.reductions,
             _ => panic!("{command}"),
         };
@@ -209,6 +210,7 @@ fn every_command_obeys_its_threads() {
         let plan = plan(command);
         let method = match &plan.jobs[0] {
             Job::World(job) => &job.method,
+            Job::Always(job) => &job.method,
             Job::Guided(job) => &job.search.method,
             Job::Question(_, search) => &search.method,
             Job::Trial(trial) => &trial.method,

@@ -68,6 +68,11 @@ fn a_violation_is_drawn_and_named() {
 }
 
 #[test]
+fn own_invariants_and_fields_are_checked_and_shown() {
+    assert_current("own");
+}
+
+#[test]
 fn verbose_output_has_the_coverage() {
     assert_current("coverage");
 }

@@ -2,11 +2,13 @@
 //! They also share the defences against [`untrusted`] input, suggestions for mistyped names ([`suggest`]), commands
 //! for a [`shell`], and the two ways in which a program ends, each with its exit code: a [`Verdict`] or a [`Failure`].
 //! What differs between operating systems is in [`os`], [`text`] reads text files, [`random`] draws repeatable numbers,
-//! [`faults`] draws faults that last, [`panics`] catches those of the code under test, [`sort`] sorts short lists, and [`shrink`] shortens a failing test case.
+//! [`faults`] draws faults that last, [`panics`] catches those of the code under test, [`nested`] takes `Debug` text apart,
+//! [`sort`] sorts short lists, and [`shrink`] shortens a failing test case.
 
 mod failure;
 pub mod faults;
 pub mod format;
+pub mod nested;
 pub mod os;
 pub mod panics;
 pub mod random;

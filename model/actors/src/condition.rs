@@ -22,6 +22,12 @@ pub trait Condition: fmt::Debug + Sync {
         false
     }
 
+    /// Returns the number of servers that it reads at once, unless it reads all or the last step. It is then met by some
+    /// servers exactly if it is met by that many of them.
+    fn servers_read(&self) -> Option<usize> {
+        None
+    }
+
     /// Returns the number of stages.
     fn stages(&self) -> usize {
         1

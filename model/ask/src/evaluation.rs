@@ -10,7 +10,7 @@ use cel::IdedExpr;
 use cel::common::ast::{
     CallExpr, ComprehensionExpr, Expr, LiteralValue, SelectExpr, operators as op,
 };
-use raftlab_core::{Entry, Index, ServerId};
+use raftlab_core::{Entry, ServerId};
 
 use crate::typecheck::{Checked, SERVERS};
 use crate::variables::{Datum, kind_of, signed};
@@ -21,7 +21,7 @@ const ITEMS_MAX: u32 = 50_000;
 /// A value that an expression has read in vain.
 #[derive(Clone, Debug, Hash, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Missing {
-    /// A field that this kind of step or message lacks, such as `message.success`.
+    /// A field that this kind of step, message or role lacks, such as `message.success`.
     Field(String),
     /// A leader's matchIndex or nextIndex for a server outside its configuration. As an error, this would end nearly
     /// every question about them at the first membership change.
@@ -61,7 +61,7 @@ enum Value<'a> {
     Entry(&'a Entry),
     Server(&'a View),
     List(Rc<[Value<'a>]>),
-    ByServer(&'a [(ServerId, Index)]),
+    ByServer(&'a [(ServerId, Datum)]),
 }
 
 type Evaluated<'a> = Result<Value<'a>, Lack>;
@@ -87,6 +87,34 @@ impl Evaluation<'_> {
         match self.value(node) {
             Ok(Value::Number(number)) => Some(number),
             _ => None,
+        }
+    }
+
+    /// Returns the value of the whole expression as text. `ids` are those of the servers.
+    pub fn text(&self, ids: &[ServerId]) -> String {
+        match self.value(&self.checked.tree) {
+            Ok(value) => self.describe(&value, ids),
+            Err(Lack::Unknown(_)) => "null".into(),
+            Err(Lack::Error(_)) => "error".into(),
+        }
+    }
+
+    fn describe(&self, value: &Value, ids: &[ServerId]) -> String {
+        match value {
+            Value::Bool(truth) => truth.to_string(),
+            Value::Number(number) => number.to_string(),
+            Value::Word(word) => word.to_string(),
+            Value::Id(id) => Datum::Id(*id).to_string(),
+            Value::Entry(entry) => entry.to_string(),
+            Value::Server(view) => {
+                let position = self.servers.element_offset(view);
+                Datum::Id(position.map(|position| ids[position])).to_string()
+            }
+            Value::List(items) => {
+                let items: Vec<_> = items.iter().map(|item| self.describe(item, ids)).collect();
+                format!("[{}]", items.join(" "))
+            }
+            Value::ByServer(values) => Datum::ByServer(values.to_vec()).to_string(),
         }
     }
 
@@ -193,8 +221,11 @@ impl<'a> Interpreter<'a> {
                 (Value::Entry(entry), _) => Value::Word(kind_of(entry)),
                 (Value::Server(view), name) => {
                     let position = fields.iter().position(|field| field.name == name);
-                    let value = position.and_then(|position| Value::of(&view.values[position]));
-                    value.expect("a server has each checked field")
+                    let value = Value::of(&view.values[position.expect("a checked field")]);
+                    if select.test {
+                        return Ok(Value::Bool(value.is_some()));
+                    }
+                    value.ok_or_else(|| Lack::Unknown(Missing::Field(format!("a.{name}"))))?
                 }
                 _ => unreachable!("only entries and servers have fields"),
             },
@@ -314,11 +345,11 @@ fn entry<'a>(log: &[Value<'a>], index: i64) -> Evaluated<'a> {
 }
 
 /// Looks up a `server` in matchIndex or nextIndex, which are empty unless their owner leads.
-fn index_of(indexes: &[(ServerId, Index)], server: Option<ServerId>) -> Evaluated<'static> {
+fn index_of(indexes: &[(ServerId, Datum)], server: Option<ServerId>) -> Evaluated<'_> {
     match indexes.iter().find(|(known, _)| Some(*known) == server) {
-        Some((_, index)) => Ok(Value::Number(signed(index.0))),
+        Some((_, value)) => Value::of(value).ok_or(Lack::Unknown(Missing::NonMember)),
         None if indexes.is_empty() => Err(Lack::Error(format!(
-            "there is no matchIndex or nextIndex for {}. Only a leader has them, so test `a.leader` first",
+            "there is no matchIndex, nextIndex or other value for {}. Only a leader has them, so test `a.leader` first",
             Datum::Id(server)
         ))),
         None => Err(Lack::Unknown(Missing::NonMember)),
@@ -333,6 +364,7 @@ impl<'a> Value<'a> {
             Datum::Bool(truth) => Value::Bool(*truth),
             Datum::Number(number) => Value::Number(*number),
             Datum::Word(word) => Value::Word(word),
+            Datum::Text(text) => Value::Word(text),
             Datum::Id(id) => Value::Id(*id),
             Datum::Entry(entry) => Value::Entry(entry),
             Datum::List(items) => Value::List(items.iter().filter_map(Value::of).collect()),

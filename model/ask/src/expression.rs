@@ -68,6 +68,8 @@ pub(crate) struct Expression {
     pub checked: Checked,
     quantifier: Quantifier,
     parts: Vec<Part>,
+    /// The sides of the outermost `||`, if the expression should always be true. One counts as true if no other is.
+    sides: Vec<Part>,
     /// Outcomes by the fingerprint of what they depend on. Those of whole clusters are true if some choice is decisive.
     cache: DashMap<u128, Outcome>,
     goal: Goal,
@@ -119,8 +121,8 @@ pub(crate) struct Rating {
 
 /// The values that an expression reads in one state.
 pub(crate) struct Scene {
-    servers: Vec<View>,
-    step: View,
+    pub servers: Vec<View>,
+    pub step: View,
     /// The servers that earlier expressions have chosen.
     chosen: Choice,
 }
@@ -143,7 +145,13 @@ impl Expression {
         };
         collect_parts(&source, &checked.tree, &whole, &mut parts);
 
+        let mut sides = Vec::new();
+        if quantifier == Quantifier::Always {
+            collect_sides(&source, &checked.tree, &mut sides);
+        }
+
         Ok(Expression {
+            sides: if sides.len() > 1 { sides } else { Vec::new() },
             text: source.text,
             goal: Goal::new(&checked.tree, quantifier == Quantifier::Sometimes, &[]),
             checked,
@@ -187,26 +195,23 @@ impl Expression {
         self.checked.fields.iter().chain(&self.checked.step_fields)
     }
 
+    /// Returns the sides of the outermost `||` that have never been the only true one.
+    pub fn needless_sides(&self) -> Vec<String> {
+        let needless = self
+            .sides
+            .iter()
+            .filter(|side| !side.was_true.load(Ordering::Relaxed));
+        needless.map(|side| side.text.clone()).collect()
+    }
+
+    /// Returns whether the expression has been true or false.
+    pub fn has_had_value(&self) -> bool {
+        self.had_value.load(Ordering::Relaxed)
+    }
+
     /// Reads the `servers` after a `step`. The values from earlier states come from the `memory`.
     pub fn scene(&self, servers: &[&Server], step: Option<LastStep>, memory: &Memory) -> Scene {
-        let view = |fields: &[Field], position: usize| {
-            let value = |field: &Field| match field.at {
-                Some(_) => memory.values[&field.name][position].clone(),
-                None => field.origin.value(servers[position], step),
-            };
-            let values: Vec<_> = fields.iter().map(value).collect();
-            View {
-                fingerprint: fingerprint(&values),
-                values,
-            }
-        };
-        Scene {
-            servers: (0..servers.len())
-                .map(|position| view(&self.checked.fields, position))
-                .collect(),
-            step: view(&self.checked.step_fields, 0),
-            chosen: memory.chosen,
-        }
+        Scene::new(&self.checked, servers, step, memory)
     }
 
     /// Returns whether some choice of servers answers the question, or ends in an error. None may be chosen yet.
@@ -380,6 +385,14 @@ impl Expression {
             }
         }
 
+        let mut true_sides = self
+            .sides
+            .iter()
+            .filter(|side| evaluation.truth(&side.tree) == Ok(true));
+        if let (Some(only), None) = (true_sides.next(), true_sides.next()) {
+            only.was_true.store(true, Ordering::Relaxed);
+        }
+
         match evaluation.truth(&self.checked.tree) {
             Ok(truth) => {
                 self.had_value.store(true, Ordering::Relaxed);
@@ -390,6 +403,35 @@ impl Expression {
                 self.missing.insert(missing);
                 Outcome::Unknown
             }
+        }
+    }
+}
+
+impl Scene {
+    /// Reads what a `checked` expression needs of the `servers` after a `step`.
+    pub fn new(
+        checked: &Checked,
+        servers: &[&Server],
+        step: Option<LastStep>,
+        memory: &Memory,
+    ) -> Scene {
+        let view = |fields: &[Field], position: usize| {
+            let value = |field: &Field| match field.at {
+                Some(_) => memory.values[&field.name][position].clone(),
+                None => field.origin.value(servers[position], step),
+            };
+            let values: Vec<_> = fields.iter().map(value).collect();
+            View {
+                fingerprint: fingerprint(&values),
+                values,
+            }
+        };
+        Scene {
+            servers: (0..servers.len())
+                .map(|position| view(&checked.fields, position))
+                .collect(),
+            step: view(&checked.step_fields, 0),
+            chosen: memory.chosen,
         }
     }
 }
@@ -406,10 +448,8 @@ impl Origin {
     pub fn value(self, server: &Server, step: Option<LastStep>) -> Datum {
         let own_step = step.filter(|step| step.before.raft().id() == server.raft().id());
         match self {
-            Origin::Now(variable) => (variable.read)(server),
-            Origin::Before(variable) => {
-                (variable.read)(own_step.map_or(server, |step| step.before))
-            }
+            Origin::Now(variable) => variable.read(server),
+            Origin::Before(variable) => variable.read(own_step.map_or(server, |step| step.before)),
             Origin::Restarted => Datum::Bool(own_step.is_some_and(|step| step.is_restart())),
             Origin::Step(variable) => variable.value(step),
         }
@@ -494,6 +534,22 @@ fn collect_parts<'a>(
             tree: place.macros.iter().rev().fold(node.clone(), for_some_item),
             was_true: AtomicBool::new(false),
         });
+    }
+}
+
+/// Adds the operands of the `||` that a `node` consists of to the `sides`, or else the node itself.
+fn collect_sides(source: &Source, node: &IdedExpr, sides: &mut Vec<Part>) {
+    match &node.expr {
+        Expr::Call(call) if call.func_name == op::LOGICAL_OR => {
+            for operand in &call.args {
+                collect_sides(source, operand, sides);
+            }
+        }
+        _ => sides.push(Part {
+            text: source.text_of(node).into(),
+            tree: node.clone(),
+            was_true: AtomicBool::new(false),
+        }),
     }
 }
 

@@ -89,6 +89,17 @@ pub struct NotFound<Searched> {
     pub has_panicked: bool,
 }
 
+/// What the evaluations of an expression that should always be true have shown.
+#[derive(Default)]
+pub struct Usage {
+    /// True if it was true or false in some state.
+    pub has_had_value: bool,
+    /// The values for lack of which states were skipped.
+    pub missing: BTreeSet<Missing>,
+    /// The sides of its outermost `||` without which it would have been true just the same.
+    pub needless_sides: Vec<String>,
+}
+
 impl Subject {
     fn texts(self) -> Vec<&'static str> {
         match self {
@@ -236,44 +247,82 @@ impl Question {
         let was_error = is_error(&found.violation);
         let Found { bounds, violation } =
             guided.shrink(found, &|other| is_error(other) == was_error)?;
-        self.found(bounds, &violation)
+        Ok(Answer::Found(self.example(bounds, &violation)?.into()))
     }
 
-    /// Searches all states of a `world` for a shortest example. Only its bounds and its disabled rule count.
+    /// Searches all states of a `world` for a shortest example. Only its bounds, its disabled rule and whether it is
+    /// unreduced count.
     ///
     /// # Errors
     ///
     /// Fails if the model or the engine has a bug.
     pub fn answer_in(&self, world: &Setup, method: &Method) -> Result<Answer<OneWorld>, Failure> {
-        let guided = Guided {
-            weakening: world.weakening,
-            situations: vec![PANIC],
-            ..Guided::new(vec![self.property], method.clone())
-        };
-        let mut result = guided.search_one_world(world.bounds.clone(), method)?;
-        if let Some(violation) = result.violation.take() {
-            return self.found(world.bounds.clone(), &violation);
+        let (result, example) = Question::answer_any_in(&[*self], world, method)?;
+        if let Some((_, example)) = example {
+            return Ok(Answer::Found(example.into()));
         }
-
         let has_panicked = !result.reached.is_empty();
         let stages_met = result.stages_met;
         Ok(self.not_found(result, stages_met, has_panicked))
     }
 
-    /// Returns the answer that a `violation` of the question's property gives.
-    fn found<Searched>(
-        &self,
-        bounds: Bounds,
-        violation: &Violation,
-    ) -> Result<Answer<Searched>, Failure> {
+    /// Like [`answer_in`](Question::answer_in), for the first example of any of these `questions`. One that
+    /// [needs a search of its own](Question::needs_own_search) must be the only one.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the model or the engine has a bug.
+    pub fn answer_any_in(
+        questions: &[Question],
+        world: &Setup,
+        method: &Method,
+    ) -> Result<(OneWorld, Option<(Question, Example)>), Failure> {
+        let focus = questions.iter().map(|question| question.property).collect();
+        let guided = Guided {
+            weakening: world.weakening,
+            situations: vec![PANIC],
+            ..Guided::new(focus, method.clone())
+        };
+        let mut result = guided.search_one_world(world.bounds.clone(), world.unreduced, method)?;
+        let Some(violation) = result.violation.take() else {
+            return Ok((result, None));
+        };
+
+        let is_answered = |question: &&Question| question.text() == violation.property.name;
+        let question = questions.iter().find(is_answered);
+        let question = question.ok_or_else(|| Failure::internal("the example has no question"))?;
+        let example = question.example(world.bounds.clone(), &violation)?;
+        Ok((result, Some((*question, example))))
+    }
+
+    /// Returns whether the question reads the last step or its message. Its search then uses no reduction at all.
+    pub fn needs_own_search(&self) -> bool {
+        matches!(self.subject, Subject::Expressions(sequence) if sequence.needs_history())
+    }
+
+    /// Returns what all evaluations of an expression so far say about it, apart from its value.
+    pub fn usage(&self) -> Usage {
+        let Subject::Expressions(sequence) = self.subject else {
+            return Usage::default();
+        };
+        let expression = &sequence.stages[0];
+        Usage {
+            has_had_value: expression.has_had_value(),
+            missing: expression.missing(),
+            needless_sides: expression.needless_sides(),
+        }
+    }
+
+    /// Returns the example that a `violation` of the question's property gives.
+    fn example(&self, bounds: Bounds, violation: &Violation) -> Result<Example, Failure> {
         let unexplained = || Failure::internal("the example does not answer the question");
         let execution = Execution::of_violation(violation);
-        Ok(Answer::Found(Box::new(Example {
+        Ok(Example {
             bounds,
             explanation: self.explain(&execution).ok_or_else(unexplained)?,
             is_shortest: violation.shortest && self.skipped_steps() == 0,
             execution,
-        })))
+        })
     }
 
     fn not_found<Searched>(

@@ -171,6 +171,13 @@ impl Condition for Sequence {
         reads_events || self.stages.len() > 1 || self.skipped_steps > 0
     }
 
+    fn servers_read(&self) -> Option<usize> {
+        let [only] = &self.stages[..] else {
+            return None;
+        };
+        (!only.checked.reads_all && !self.reads_steps()).then_some(only.checked.names.len())
+    }
+
     fn stages(&self) -> usize {
         self.stages.len()
     }

@@ -11,13 +11,15 @@ use cel::IdedExpr;
 use cel::common::ast::{
     CallExpr, ComprehensionExpr, Expr, LiteralValue, SelectExpr, operators as op,
 };
+use raftlab_common::format::joined;
 use raftlab_common::sort::sort_short;
 use raftlab_common::suggest::similar;
 
+use crate::core_fields;
 use crate::source::{Mistake, Source};
 use crate::step::{STEP_VARIABLES, StepVariable};
 use crate::types::{BOOL, ID, Item, NUMBER, Order, Type, Vocabulary};
-use crate::variables::{VARIABLES, Variable};
+use crate::variables::{Reader, VARIABLES, Variable};
 
 /// Names that stand for different servers.
 pub(crate) const NAMES: [&str; 3] = ["a", "b", "c"];
@@ -114,6 +116,15 @@ struct Checker<'a> {
 
 /// Checks that an expression is a condition, and has no mistake. In a sequence, it comes after so many `earlier` ones.
 pub(crate) fn check(source: &Source, earlier: usize) -> Result<Checked, Mistake> {
+    check_as(source, earlier, Some(BOOL))
+}
+
+/// Checks that an expression of any type has no mistake.
+pub(crate) fn check_any(source: &Source) -> Result<Checked, Mistake> {
+    check_as(source, 0, None)
+}
+
+fn check_as(source: &Source, earlier: usize, wanted: Option<Type>) -> Result<Checked, Mistake> {
     let mut checker = Checker {
         source,
         checked: Checked::default(),
@@ -123,7 +134,8 @@ pub(crate) fn check(source: &Source, earlier: usize) -> Result<Checked, Mistake>
         guards: None,
     };
     let mut tree = source.program.expression().clone();
-    checker.expect(&mut tree, BOOL)?;
+    let found = checker.type_of(&mut tree)?;
+    checker.require(&tree, found, wanted.unwrap_or(found))?;
 
     sort_short(&mut checker.checked.names, Ord::cmp);
     Ok(Checked {
@@ -148,7 +160,7 @@ impl Checker<'_> {
             (Type::One(Item::Server), Type::One(Item::Id)) => ": add `.id`",
             (Type::One(Item::Id), NUMBER) => ": ids allow only == and !=",
             (Type::One(Item::Entry), NUMBER) => ": add `.term` or `.index`",
-            (Type::ByServer, NUMBER) => ": add one, as in `[b.id]`",
+            (Type::ByServer(_), NUMBER) => ": add one, as in `[b.id]`",
             (Type::List(..), NUMBER) => ": its length is `.size()`",
             _ => "",
         };
@@ -205,7 +217,8 @@ impl Checker<'_> {
         let of_step = STEP_VARIABLES
             .iter()
             .find(|variable| variable.name.ends_with(&format!(".{name}")));
-        let advice = if VARIABLES.iter().any(|variable| variable.name == name) {
+        let is_documented = VARIABLES.iter().any(|variable| variable.name == name);
+        let advice = if is_documented || (of_step.is_none() && core_fields::named(name).is_ok()) {
             format!("name its server, as in `a.{name}`")
         } else if let Some(variable) = of_step {
             format!("write `{}`", variable.name)
@@ -235,11 +248,41 @@ impl Checker<'_> {
     /// Checks a call such as `has(message.success)`.
     fn type_of_has(&mut self, select: &mut SelectExpr, whole: &IdedExpr) -> Result<Type, Mistake> {
         self.type_of_field(select, whole)?;
-        if self.step_named(&select.operand).is_none() {
-            let reason = "only `message` and `step` can lack a field, so remove `has`. For an id that may be null, write `!= null`";
+        if self.step_named(&select.operand).is_none() && !self.may_be_absent(select) {
+            let reason = "this field is always there, so remove `has`. For an id that may be null, write `!= null`";
             return Err(self.source.mistake(whole, reason));
         }
         Ok(BOOL)
+    }
+
+    /// Returns whether a `select` that was checked reads a field of the core which a server can lack.
+    fn may_be_absent(&self, select: &SelectExpr) -> bool {
+        let field = self
+            .checked
+            .fields
+            .iter()
+            .find(|field| field.name == select.field);
+        field.is_some_and(|field| match field.origin {
+            Origin::Now(variable) | Origin::Before(variable) => {
+                let is_single = matches!(variable.of_type, Type::One(item) if item != Item::Id);
+                is_single && matches!(variable.reader, Reader::Core(..))
+            }
+            Origin::Restarted | Origin::Step(_) => false,
+        })
+    }
+
+    /// Rewrites `x == null` as `has(x) == false`, if `x` is a field that a server can lack. Returns whether it has.
+    fn test_for_absence(&self, field: &mut IdedExpr, null: &mut IdedExpr) -> bool {
+        match (&mut field.expr, &null.expr) {
+            (Expr::Select(select), Expr::Literal(LiteralValue::Null))
+                if !select.test && self.may_be_absent(select) =>
+            {
+                select.test = true;
+                null.expr = Expr::Literal(LiteralValue::Boolean(false.into()));
+                true
+            }
+            _ => false,
+        }
     }
 
     /// Returns the name of a `node`, if it is `step` or `message`, and no macro uses that name for something else.
@@ -262,7 +305,9 @@ impl Checker<'_> {
         // `a.before.disk.term` is the term on a's disk before the last step. `before` and `disk` have no value of their
         // own, so rewrite the tree to a single field `before.disk.term` of `a`.
         while let Expr::Select(inner) = &mut select.operand.expr
-            && (GROUPS.contains(&inner.field.as_str()) || earlier_number(&inner.field).is_some())
+            && (GROUPS.contains(&inner.field.as_str())
+                || earlier_number(&inner.field).is_some()
+                || core_fields::has_fields(&format!("{}.{}", inner.field, select.field)))
         {
             select.field = format!("{}.{}", inner.field, select.field);
             select.operand = mem::take(&mut inner.operand);
@@ -311,9 +356,11 @@ impl Checker<'_> {
     fn read(&mut self, name: &str, owner: Option<&'static str>) -> Result<Type, String> {
         let (at, rest) = self.split_earlier(name)?;
         let plain_name = rest.strip_prefix("before.").unwrap_or(rest);
-        let variable = VARIABLES
-            .iter()
-            .find(|variable| variable.name == plain_name);
+        let mut documented = VARIABLES.iter();
+        let variable = documented.find(|variable| variable.name == plain_name);
+        let is_group = ["before", "disk", "restarted"].contains(&plain_name);
+        let variable =
+            variable.or_else(|| core_fields::named(plain_name).ok().filter(|_| !is_group));
         let (origin, of_type) = match variable {
             Some(variable) if plain_name == rest => (Origin::Now(variable), variable.of_type),
             Some(variable) => (Origin::Before(variable), variable.of_type),
@@ -389,6 +436,9 @@ impl Checker<'_> {
             (op::ADD, [left, right]) => self.type_of_sum(left, right),
             (op::EQUALS | op::NOT_EQUALS, [left, right]) => {
                 let types = [self.type_of(left)?, self.type_of(right)?];
+                if self.test_for_absence(left, right) || self.test_for_absence(right, left) {
+                    return Ok(BOOL);
+                }
                 self.compare(types, whole)
             }
             (op::IN, [item, list]) => {
@@ -448,7 +498,7 @@ impl Checker<'_> {
                 ": write `a.id` for the id of `a`"
             } else if has(Type::One(Item::Id)) {
                 ": an id can equal only another one, such as `b.id`, or `null`"
-            } else if has(Type::ByServer) {
+            } else if has(Type::ByServer(Item::Number)) {
                 ": choose one, as in `[b.id]`"
             } else {
                 ""
@@ -483,10 +533,10 @@ impl Checker<'_> {
         index: &mut IdedExpr,
     ) -> Result<Type, Mistake> {
         match self.type_of(list)? {
-            Type::ByServer => {
+            Type::ByServer(item) => {
                 self.expect(index, ID)?;
                 self.prepare_lookup(list, index);
-                Ok(NUMBER)
+                Ok(Type::One(item))
             }
             Type::List(Item::Entry, Order::ByIndex) => {
                 self.expect(index, NUMBER)?;
@@ -518,7 +568,7 @@ impl Checker<'_> {
     fn items_of(&mut self, list: &mut IdedExpr) -> Result<(Item, Order), Mistake> {
         match self.type_of(list)? {
             Type::List(item, order) => Ok((item, order)),
-            Type::ByServer => Ok((Item::Id, Order::Arbitrary)),
+            Type::ByServer(_) => Ok((Item::Id, Order::Arbitrary)),
             other @ Type::One(_) => {
                 let text = self.source.text_of(list);
                 Err(self.source.mistake(
@@ -649,8 +699,17 @@ fn unknown_variable(name: &str) -> String {
     if OF_STOPPED.contains(&name) {
         return NO_STOPPED_SERVERS.into();
     }
+    if let Err(paths) = core_fields::named(name)
+        && !paths.is_empty()
+    {
+        let paths = joined(paths.iter().map(|path| format!("`{path}`")), " or ");
+        return format!("several fields are called `{name}`: write {paths}");
+    }
     let names = VARIABLES.iter().map(|variable| variable.name);
-    let suggestion = suggestion(name, names.chain(["restarted", "before"]));
+    let names = names
+        .chain(["restarted", "before"])
+        .chain(core_fields::names());
+    let suggestion = suggestion(name, names);
     format!("a server has no `{name}`;{suggestion} `check ask` lists all variables")
 }
 
@@ -671,7 +730,10 @@ fn unknown_step_variable(owner: &str, name: &str) -> String {
 
 /// Asks whether the user has meant the first of the `names` that begins with what was `typed`, or else the most similar one.
 fn suggestion<'a>(typed: &str, names: impl Iterator<Item = &'a str> + Clone) -> String {
-    let completed = names.clone().find(|name| name.starts_with(typed));
+    let start = typed.to_lowercase();
+    let completed = names
+        .clone()
+        .find(|name| name.to_lowercase().starts_with(&start));
     match completed.or_else(|| similar(typed, names).first().copied()) {
         Some(name) => format!(" did you mean `{name}`?"),
         None => String::new(),

@@ -7,6 +7,7 @@ use std::fmt;
 
 use raftlab_core::Body;
 
+use crate::core_fields;
 use crate::step::NONE;
 
 pub(crate) const BOOL: Type = Type::One(Item::Bool);
@@ -25,8 +26,8 @@ pub(crate) const KINDS: [&str; 3] = ["no-op", "command", "config"];
 pub(crate) enum Type {
     One(Item),
     List(Item, Order),
-    /// An index for each server, as in matchIndex.
-    ByServer,
+    /// A value for each server, as in matchIndex.
+    ByServer(Item),
 }
 
 /// The type of a value that can be an item of a list.
@@ -40,6 +41,8 @@ pub(crate) enum Item {
     Word(u8),
     Entry,
     Server,
+    /// A value of the core that can only be compared with another, such as a whole struct.
+    Text,
     /// The item of an empty list, which fits any other.
     Any,
 }
@@ -53,6 +56,8 @@ pub(crate) enum Vocabulary {
     Timer,
     Request,
     Message,
+    /// The variants of the core's enums.
+    Variant,
 }
 
 /// The order of a list's items.
@@ -69,13 +74,14 @@ pub(crate) enum Order {
 }
 
 impl Vocabulary {
-    pub const ALL: [Vocabulary; 6] = [
+    pub const ALL: [Vocabulary; 7] = [
         Vocabulary::Role,
         Vocabulary::Entry,
         Vocabulary::Step,
         Vocabulary::Timer,
         Vocabulary::Request,
         Vocabulary::Message,
+        Vocabulary::Variant,
     ];
 
     pub fn words(self) -> Vec<&'static str> {
@@ -96,13 +102,18 @@ impl Vocabulary {
             ],
             Vocabulary::Request => &["command", "read", "change", "transfer"],
             Vocabulary::Message => &[Body::NAMES, &[NONE]].concat(),
+            Vocabulary::Variant => &core_fields::variants(),
         };
         words.to_vec()
     }
 
     /// Returns the type of a variable that has one of these words.
     pub const fn word(self) -> Type {
-        Type::One(Item::Word(self.bit()))
+        Type::One(self.item())
+    }
+
+    pub const fn item(self) -> Item {
+        Item::Word(self.bit())
     }
 
     const fn bit(self) -> u8 {
@@ -117,6 +128,7 @@ impl Vocabulary {
             Vocabulary::Timer => "a timer",
             Vocabulary::Request => "a kind of request",
             Vocabulary::Message => "a kind of message",
+            Vocabulary::Variant => "a variant of an enum",
         }
     }
 }
@@ -190,13 +202,15 @@ impl fmt::Display for Type {
             Type::One(Item::Word(bits)) => Vocabulary::ALL[bits.trailing_zeros() as usize].noun(),
             Type::One(Item::Entry) => "an entry",
             Type::One(Item::Server) => "a server",
+            Type::One(Item::Text) => "a value with fields of its own",
             Type::One(Item::Any) => "an item of an empty list",
             Type::List(Item::Number, _) => "a list of numbers",
             Type::List(Item::Id, _) => "a list of ids",
             Type::List(Item::Entry, _) => "a list of entries",
             Type::List(Item::Server, _) => "a list of servers",
             Type::List(..) => "a list",
-            Type::ByServer => "an index for each server",
+            Type::ByServer(Item::Number) => "an index for each server",
+            Type::ByServer(_) => "a value for each server",
         })
     }
 }

@@ -7,6 +7,7 @@ use raftlab_common::sort::sort_short;
 use raftlab_core::{Entry, Index, Payload, Progress, Role, ServerId, Term};
 use serde::{Serialize, Serializer};
 
+use crate::core_fields::Route;
 use crate::types::{BOOL, ID, IDS, Item, KINDS, NUMBER, Order, ROLES, Type, Vocabulary};
 
 /// A variable of a server.
@@ -15,14 +16,31 @@ pub struct Variable {
     /// Name, as it follows `a.` in an expression.
     pub name: &'static str,
     pub(crate) of_type: Type,
-    pub(crate) read: fn(&Server) -> Datum,
+    pub(crate) reader: Reader,
+}
+
+/// The source of a variable's value.
+#[derive(Debug)]
+pub(crate) enum Reader {
+    Function(fn(&Server) -> Datum),
+    /// A field of the core, with the type of its value or its items.
+    Core(&'static Route, Item),
+}
+
+impl Variable {
+    pub(crate) fn read(&self, server: &Server) -> Datum {
+        match self.reader {
+            Reader::Function(read) => read(server),
+            Reader::Core(route, item) => route.read(server, item),
+        }
+    }
 }
 
 /// The value of a variable. It is serialized for reports.
-#[derive(Clone, Debug, Hash, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize)]
 #[serde(untagged)]
 pub enum Datum {
-    /// No value, because the variable belongs to another kind of step or message.
+    /// No value, because the variable belongs to another kind of step, message or role, or is an empty option.
     Absent,
     /// True or false.
     Bool(bool),
@@ -30,19 +48,21 @@ pub enum Datum {
     Number(i64),
     /// A role, or the kind of a step or a message.
     Word(&'static str),
+    /// A value of the core, as that prints it.
+    Text(String),
     /// The id of a server, or null.
     Id(#[serde(serialize_with = "as_name")] Option<ServerId>),
     /// A log entry.
     Entry(#[serde(serialize_with = "as_fields")] Entry),
     /// A list. Ids are sorted, so equal sets are equal lists.
     List(Vec<Datum>),
-    /// An index for each server.
-    ByServer(#[serde(serialize_with = "as_map")] Vec<(ServerId, Index)>),
+    /// A value for each server.
+    ByServer(#[serde(serialize_with = "as_map")] Vec<(ServerId, Datum)>),
 }
 
 const LOG: Type = Type::List(Item::Entry, Order::ByIndex);
 
-/// All variables, except `before` and `restarted`, which belong to a step.
+/// The variables that the guide names, except `before` and `restarted`, which belong to a step.
 // A table: name, type, and the function that reads the value.
 #[rustfmt::skip]
 pub const VARIABLES: &[Variable] = &[
@@ -52,8 +72,8 @@ pub const VARIABLES: &[Variable] = &[
     variable("log", LOG, |server| log(&*server.observed().entries())),
     variable("commitIndex", NUMBER, |server| index(server.raft().commit())),
     variable("lastApplied", NUMBER, |server| index(server.applied)),
-    variable("nextIndex", Type::ByServer, next_indexes),
-    variable("matchIndex", Type::ByServer, match_indexes),
+    variable("nextIndex", Type::ByServer(Item::Number), next_indexes),
+    variable("matchIndex", Type::ByServer(Item::Number), match_indexes),
 
     variable("id", ID, |server| Datum::Id(Some(server.raft().id()))),
     variable("role", Vocabulary::Role.word(), |server| Datum::Word(role(server))),
@@ -82,7 +102,7 @@ const fn variable(name: &'static str, of_type: Type, read: fn(&Server) -> Datum)
     Variable {
         name,
         of_type,
-        read,
+        reader: Reader::Function(read),
     }
 }
 
@@ -170,7 +190,8 @@ fn by_server(server: &Server, own: Index, of_follower: fn(&Progress) -> Index) -
         );
         sort_short(&mut indexes, Ord::cmp);
     }
-    Datum::ByServer(indexes)
+    let numbered = indexes.into_iter().map(|(id, last)| (id, index(last)));
+    Datum::ByServer(numbered.collect())
 }
 
 #[expect(clippy::ref_option, reason = "serde passes a reference")]
@@ -178,12 +199,8 @@ fn as_name<S: Serializer>(id: &Option<ServerId>, serializer: S) -> Result<S::Ok,
     id.map(|id| id.to_string()).serialize(serializer)
 }
 
-fn as_map<S: Serializer>(indexes: &[(ServerId, Index)], serializer: S) -> Result<S::Ok, S::Error> {
-    serializer.collect_map(
-        indexes
-            .iter()
-            .map(|(id, index)| (id.to_string(), signed(index.0))),
-    )
+fn as_map<S: Serializer>(values: &[(ServerId, Datum)], serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.collect_map(values.iter().map(|(id, value)| (id.to_string(), value)))
 }
 
 fn as_fields<S: Serializer>(entry: &Entry, serializer: S) -> Result<S::Ok, S::Error> {
@@ -222,6 +239,7 @@ impl fmt::Display for Datum {
             Datum::Bool(value) => write!(f, "{value}"),
             Datum::Number(number) => write!(f, "{number}"),
             Datum::Word(word) => write!(f, "\"{word}\""),
+            Datum::Text(text) => f.write_str(text),
             Datum::Id(Some(id)) => write!(f, "{id}"),
             Datum::Id(None) => f.write_str("null"),
             Datum::Entry(entry) => write!(f, "{entry}"),

@@ -10,7 +10,7 @@ const MISTAKES: &[(&str, &str, &str)] = &[
     ("a.before.disk.trem == 1", "a.before.disk.trem", "did you mean `disk.term`"),
     ("a.before.before.term == 1", "a.before.before.term", "only one step"),
     ("a.before == a", "a.before", "needs a variable after it"),
-    ("a.commit > 0", "a.commit", "`commitIndex`"),
+    ("a.commitIdx > 0", "a.commitIdx", "`commitIndex`"),
     ("eventually(a.leader)", "eventually(a.leader)", "check run liveness"),
     ("a.down", "a.down", "check logs --down"),
     ("false && message.leaderComit > 0", "message.leaderComit", "did you mean `leaderCommit`"),

@@ -40,13 +40,18 @@ pub struct OneWorld {
 }
 
 impl Guided {
-    /// Searches all states of one world, within the limits of `method`. A plain search counts its work, and not its
-    /// states, against the limit on states.
+    /// Searches all states of one world, within the limits of `method`. Unless it is `unreduced`, it uses symmetry and drops
+    /// dead messages where it can. A plain search counts its work, and not its states, against the limit on states.
     ///
     /// # Errors
     ///
     /// Fails if the model or a search has a bug.
-    pub fn search_one_world(&self, bounds: Bounds, method: &Method) -> Result<OneWorld, Failure> {
+    pub fn search_one_world(
+        &self,
+        bounds: Bounds,
+        unreduced: bool,
+        method: &Method,
+    ) -> Result<OneWorld, Failure> {
         let setup = self.setup(bounds);
         if setup.needs_history() {
             let mut judge = Judge::new(&setup);
@@ -62,7 +67,7 @@ impl Guided {
         }
 
         let setup = Setup {
-            unreduced: false,
+            unreduced,
             situations: self.situations.clone(),
             ..setup
         };

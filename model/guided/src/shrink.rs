@@ -222,10 +222,11 @@ impl Shrinker<'_> {
             cancellation: self.guided.method.cancellation.clone(),
             ..Method::default()
         };
-        Ok(self
+        let unreduced = false;
+        let result = self
             .guided
-            .search_one_world(bounds.clone(), &method)?
-            .violation)
+            .search_one_world(bounds.clone(), unreduced, &method)?;
+        Ok(result.violation)
     }
 
     /// Searches the example's world breadth first. Returns whether the example is now known to be a shortest one.

@@ -161,7 +161,8 @@ impl Visit {
             cancellation: guided.method.cancellation.clone(),
             ..Method::default()
         };
-        let result = guided.search_one_world(self.bounds.clone(), &method)?;
+        let unreduced = false;
+        let result = guided.search_one_world(self.bounds.clone(), unreduced, &method)?;
 
         let is_complete = result.limit.is_none() && result.violation.is_none() && result.states > 0;
         Ok(Visited {

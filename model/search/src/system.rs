@@ -234,6 +234,8 @@ impl Scope {
             Check::Pair(_) if servers == 1 => Scope::One,
             Check::Pair(_) => Scope::Pair,
             Check::Never(condition) if condition.reads_steps() => Scope::Transition,
+            Check::Never(condition) if condition.servers_read() == Some(1) => Scope::One,
+            Check::Never(condition) if condition.servers_read() == Some(2) => Scope::Pair,
             Check::All(_) | Check::Liveness(_) | Check::Never(_) => Scope::All,
             // Step properties were checked when the step was taken, and the result is stored in the server.
             Check::One(_)
@@ -268,10 +270,11 @@ fn engine_property(
         Scope::Pair => Reads::Pair(Box::new(
             move |(_, first): (Id, &Server), (_, second): (Id, &Server)| {
                 properties.iter().all(|property| {
-                    !property
-                        .check
-                        .is_violated_by_pair(first.observed(), second.observed())
-                        || allowed.excuses(property.name)
+                    let is_violated = match property.check {
+                        Check::Never(forbidden) => forbidden.is_met(&[first, second], None),
+                        check => check.is_violated_by_pair(first.observed(), second.observed()),
+                    };
+                    !is_violated || allowed.excuses(property.name)
                 })
             },
         )),

@@ -2,6 +2,7 @@
 
 mod damage;
 mod ending;
+mod fields;
 mod forgotten;
 mod mistake;
 

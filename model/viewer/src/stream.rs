@@ -161,6 +161,9 @@ pub struct Event {
     /// Property that is violated from here on.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub violation: Option<Violation>,
+    /// Lines with the values that the user has asked to see after this event.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub readings: Vec<String>,
     /// The event in the notation of traces, which [`draw`](crate::draw) prefers to the label.
     #[serde(skip)]
     pub notation: Option<String>,

@@ -45,6 +45,12 @@ servers, and `servers` is the list of all. Each server has:
                          one server moves: a.before.term
   restarted              true if the last step was its crash and restart
 
+Every other field of the core has its name from the source: a.in_contact,
+a.reads.round, a.lease == \"GivenUp\", a.lacks_commit[b.id]. The end of its path
+is enough. Below a list, it is the list of that field: a.logged.index. If an
+option is empty, or the role lacks the field, it equals null, and is otherwise
+unknown. Such a list is empty.
+
 A log includes its compacted entries, and a.log[1] is the first. An entry has an
 index, a term, and a kind: \"no-op\", \"command\" or \"config\". Each leader starts
 its term with a no-op. Ids allow only == and !=.

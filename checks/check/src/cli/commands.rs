@@ -142,7 +142,7 @@ pub enum Command {
     /// ends without an answer.
     #[command(after_help = LOGS_EXAMPLES)]
     Logs(LogsArgs),
-    /// Replay a recorded counterexample and draw it
+    /// Replay a recorded counterexample and draw it, or test that it is fixed
     ///
     /// Every step is also checked against all guarantees. A trace can have up to 10,000 steps.
     Replay(ReplayArgs),
@@ -189,6 +189,12 @@ pub struct RunArgs {
     /// Allowed deviations.
     #[command(flatten)]
     pub allow: AllowArgs,
+    /// Also check your own invariant; can be repeated
+    ///
+    /// An expression such as 'a.commitIndex <= a.lastIndex' must be true in every state, for every choice of the servers a, b and
+    /// c. `check ask` explains the language.
+    #[arg(long, value_name = "EXPRESSION")]
+    pub always: Vec<String>,
     /// Properties and bounds.
     #[command(flatten)]
     pub subject: SubjectArgs,
@@ -299,8 +305,20 @@ pub struct ProveArgs {
 #[derive(Clone, Debug, Args)]
 pub struct ReplayArgs {
     /// A trace file, or the name of a counterexample, such as figure-8
-    #[arg(value_name = "TRACE")]
-    pub file: PathBuf,
+    #[arg(value_name = "TRACE", required = true)]
+    pub files: Vec<PathBuf>,
+    /// Succeed if none of the traces leads to a violation any more
+    ///
+    /// The exit code is 12 if a violation is back, and otherwise 65 or 74 if a file cannot be read. A trace that has lost a
+    /// step passes with a warning.
+    #[arg(long, conflicts_with_all = ["show", "to", "hide", "only", "output", "FormatArgs"])]
+    pub fixed: bool,
+    /// Show this value for each server after each step, such as 'a.commitIndex'; can be repeated
+    ///
+    /// `a` stands for each server in turn, and `check ask` explains the language. With -v, each step also lists all fields of
+    /// the core that it has changed.
+    #[arg(long, value_name = "EXPRESSION")]
+    pub show: Vec<String>,
     /// Draw only the first N steps
     #[arg(long, value_name = "N")]
     pub to: Option<usize>,

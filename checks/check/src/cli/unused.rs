@@ -38,6 +38,6 @@ impl Cli {
 /// Returns whether a replay can have this `format` together with its other options. Its JSON is a report without a drawing.
 fn has_format(args: &ReplayArgs, format: WriteOut) -> bool {
     let is_selection = args.to.is_some() || !args.hide.is_empty() || !args.only.is_empty();
-    let wants_drawing = is_selection || args.output.is_some();
+    let wants_drawing = is_selection || args.output.is_some() || !args.show.is_empty();
     args.format == FormatArgs::default() && !(format == WriteOut::Json && wants_drawing)
 }

@@ -49,7 +49,7 @@ fn rank(job: &Job) -> u8 {
         Job::Guided(job) if job.search.focus.is_empty() => 1,
         Job::OneServer(..) => 2,
         Job::Guided(_) => 3,
-        Job::Question(..) | Job::Trial(_) | Job::SecondOpinion(..) => 4,
+        Job::Always(_) | Job::Question(..) | Job::Trial(_) | Job::SecondOpinion(..) => 4,
     }
 }
 
@@ -104,6 +104,6 @@ fn place(plan: &Plan, job: &Job) -> String {
             }),
         Job::OneServer(check, ..) => format!("the test of one server: {check}"),
         Job::SecondOpinion(check, _) => check.small.into(),
-        Job::Question(..) | Job::Trial(_) => plan.request.to_string(),
+        Job::Always(_) | Job::Question(..) | Job::Trial(_) => plan.request.to_string(),
     }
 }

@@ -3,16 +3,13 @@
 use std::io::IsTerminal;
 use std::path::{Path, PathBuf};
 
-use raftlab_actors::Property;
-use raftlab_ask::{Quantifier, Question};
-use raftlab_common::format::counted;
+use raftlab_ask::Shown;
 use raftlab_common::untrusted::printable;
 use raftlab_common::{Failure, exit};
 use raftlab_terminal::console::{Console, wrap_words};
 use raftlab_terminal::{WriteOut, written};
-use raftlab_traces::execution::Ending;
 use raftlab_traces::gallery;
-use raftlab_traces::trace::{Outcome, Replay, Trace, TraceError, logs_text, redefinition};
+use raftlab_traces::trace::{Outcome, Trace, TraceError};
 use raftlab_viewer::draw::{self, Selection};
 use raftlab_viewer::stream::Stream;
 use raftlab_viewer::{BYTES_MAX, page_within};
@@ -22,18 +19,8 @@ use super::context::{Context, keep_input, write};
 use crate::cli::{FormatArgs, ReplayArgs};
 use crate::render::text::{notes, picture};
 use crate::report::note::Note;
+use crate::report::replayed::Replayed;
 use crate::request::read_trace;
-
-/// A trace, with the outcome of its replay.
-struct Replayed {
-    trace: Trace,
-    outcome: Outcome,
-    /// The outcome as a sentence without its full stop.
-    conclusion: String,
-    /// Name of a guarantee that the replay breaks.
-    guarantee: Option<&'static str>,
-    stream: Stream,
-}
 
 /// Replays a trace, and draws it as text or in the format that a flag such as `--svg` selects. `--write-out` matters
 /// only without such a flag.
@@ -41,10 +28,17 @@ pub(super) fn replay(args: &ReplayArgs, context: &Context) -> Result<u8, Failure
     let Context {
         common, console, ..
     } = context;
+    let [file] = &args.files[..] else {
+        return Err(Failure::usage(
+            "only one trace can be drawn at a time. To test several, add --fixed",
+        ));
+    };
     if let Some(output) = &args.output {
-        keep_input(&args.file, output, "choose another --output")?;
+        keep_input(file, output, "choose another --output")?;
     }
-    let replayed = Replayed::of(&read_trace(&args.file)?);
+    let shown: Result<Vec<_>, _> = args.show.iter().map(|text| Shown::parse(text)).collect();
+    let shown = shown.map_err(|mistake| Failure::usage(mistake.to_string()))?;
+    let replayed = Replayed::of(&read_trace(file)?, &shown, console.is_verbose());
 
     // A JSON report is printed even if the trace is invalid, so this comes before the error is returned.
     let has_default_format = args.format == FormatArgs::default();
@@ -58,7 +52,7 @@ pub(super) fn replay(args: &ReplayArgs, context: &Context) -> Result<u8, Failure
         conclusion,
         mut stream,
         ..
-    } = replayed.map_err(|error| Failure::in_file(&args.file, error))?;
+    } = replayed.map_err(|error| Failure::in_file(file, error))?;
     let steps = trace.steps.len();
     if let Some(to) = args.to
         && to > steps
@@ -116,112 +110,6 @@ fn disabled_rule(trace: &Trace, console: &Console) -> String {
     notes(&lines, console) + "\n"
 }
 
-impl Replayed {
-    fn of(text: &str) -> Result<Replayed, TraceError> {
-        let trace = Trace::parse(text)?;
-        let Replay {
-            execution,
-            mut outcome,
-        } = trace.attempt()?;
-        let property = trace.property().ok();
-        let ending = execution.ending(property);
-        let mut stream = trace.stream_to(&execution, ending.as_ref());
-        let steps = counted(execution.step_count(), "step");
-        let name = trace.name("violates");
-
-        let mut conclusion = match (&outcome, Question::of_trace(&trace)) {
-            (Outcome::Impossible(error), _) => format!("{} (line {})", error.reason, error.line),
-            (Outcome::NoLongerOccurs, _) => {
-                let change = property.and_then(redefinition);
-                let doubt = change.map_or_default(|change| {
-                    format!(". {change}. That can be the cause if the trace is older")
-                });
-                format!("the violation no longer occurs: “{name}” holds after {steps}{doubt}")
-            }
-            (Outcome::Outdated, _) => outdated(&trace, property, &steps),
-            _ if property.is_some() => {
-                format!("the violation of “{name}” still occurs, after {steps}")
-            }
-            (_, None) => format!("after {steps}, {}", logs_text(&execution)),
-            (_, Some(question)) => {
-                if let Some(explanation) = question.explain(&execution) {
-                    // The page of an answer says it, and opens at the state that shows it.
-                    let end = question.ending(&explanation);
-                    let answer = answer(question, explanation.error.is_some(), &trace);
-                    stream.summary = vec![
-                        format!("{answer}: {}", trace.title),
-                        format!("In the end, {end}."),
-                    ];
-                    stream.focus = Some(execution.steps.len() as u64);
-                    format!("after {steps}, {end}")
-                } else {
-                    outcome = Outcome::NoLongerOccurs;
-                    "the steps are possible, but they no longer answer the question".into()
-                }
-            }
-        };
-
-        let broken = ending.filter(Ending::is_of_guarantee);
-        if let Some(broken) = broken
-            .as_ref()
-            .filter(|broken| broken.property.name != name)
-        {
-            let when = broken.step.map_or("after the last step".into(), |step| {
-                format!("in step {step}")
-            });
-            let guarantee = broken.property.name;
-            conclusion = format!(
-                "the guarantee “{guarantee}” is violated {when}. Apart from that, {conclusion}"
-            );
-        }
-
-        if outcome != Outcome::Reproduced {
-            if !trace.is_complete() {
-                conclusion += ". But the file may be incomplete: it has no `end` line with its number of steps";
-            }
-            // The title and the summary of the trace tell of what has not happened now.
-            stream.title = "This trace is not reproduced.".into();
-            stream.summary = vec![
-                stream.title.clone(),
-                format!("With this core, {conclusion}."),
-            ];
-        }
-        Ok(Replayed {
-            trace,
-            outcome,
-            conclusion,
-            guarantee: broken.map(|broken| broken.property.name),
-            stream,
-        })
-    }
-}
-
-/// Says what has changed, if the `property` of a trace holds after its `steps` although its rule is still disabled.
-fn outdated(trace: &Trace, property: Option<&Property>, steps: &str) -> String {
-    let name = trace.name("violates");
-    let rule = trace.name("rule");
-    let change = property.and_then(redefinition).unwrap_or(
-        "So the core, the check of this property or the steps have changed since the trace was written",
-    );
-    format!(
-        "“{name}” holds after {steps}, although the rule {rule} is still disabled. {change}. \
-         For a new trace, run `check weaken {rule}`"
-    )
-}
-
-/// Returns the answer that the `trace` of a `question` gives, in a few words.
-fn answer(question: Question, is_error: bool, trace: &Trace) -> String {
-    let answer = match question.quantifier {
-        _ if is_error => "This question ends in an error",
-        Quantifier::Sometimes => "Yes, this can happen",
-        Quantifier::Always => "No, this is not true in every state",
-    };
-    match gallery::named(trace.name("rule")) {
-        Some(rule) => format!("{answer} without the rule {}", rule.name),
-        None => answer.into(),
-    }
-}
-
 /// Prints as JSON whether a trace was reproduced, and returns the exit code.
 fn report_json(replayed: Result<Replayed, TraceError>, context: &Context) -> u8 {
     let is_reproduced = replayed
@@ -243,7 +131,7 @@ fn report_json(replayed: Result<Replayed, TraceError>, context: &Context) -> u8 
                 Outcome::Reproduced => "still occurs",
                 Outcome::NoLongerOccurs => "no longer occurs",
                 Outcome::Outdated => "outdated",
-                Outcome::Impossible(_) => "step not possible",
+                Outcome::Impossible(..) => "step not possible",
             },
             "error": (!is_reproduced).then_some(conclusion),
         }),
@@ -279,7 +167,7 @@ fn select(stream: &mut Stream, args: &ReplayArgs) -> Result<(), Failure> {
 fn output(args: &ReplayArgs, extension: Option<&str>, drawn: &str) -> Option<PathBuf> {
     match &args.output {
         Some(path) => (path.as_os_str() != "-").then(|| path.clone()),
-        None if std::io::stdout().is_terminal() => free_name(&args.file, extension?, drawn),
+        None if std::io::stdout().is_terminal() => free_name(&args.files[0], extension?, drawn),
         None => None,
     }
 }

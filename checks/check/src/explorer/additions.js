@@ -44,7 +44,7 @@ function arrange() {
   const path = find(".path-list");
   const [, flatActions] = document.querySelectorAll(".path-list ~ *");
   flatActions.hidden = true;
-  const pathSection = html("section", {}, path.previousElementSibling, path, find(".whole-state"));
+  const pathSection = html("section", {}, path.previousElementSibling, path, find("#fields"), find(".whole-state"));
   find("main").prepend(find(".now"), find(".next"), find(".hscroll"), pathSection);
   find(".whole-state").append(find(".main-flex-right > :last-child"));
   window.app.isCompleteState(true);

@@ -34,7 +34,7 @@ function showState(view, step, farthest) {
 }
 
 /** Describes the last step, and the events after it if they violate a liveness property. */
-function showLastStep({ stream, ending, sequel }, timeline) {
+function showLastStep({ stream, ending, sequel, fields }, timeline) {
   const { html } = viewer;
   const box = find("#last-step");
   if (timeline.last > 0) {
@@ -47,6 +47,8 @@ function showLastStep({ stream, ending, sequel }, timeline) {
   }
   box.scrollTop = box.querySelector(".rv-violated, .rv-mistake") && timeline.last > 0 ? box.scrollHeight : 0;
 
+  find("#fields").hidden = fields.length === 0;
+  find("#fields pre").textContent = fields.join("\n");
   find("#sequel").replaceChildren(...sequel.map((event) => html("li", {}, event)));
 }
 

@@ -93,6 +93,7 @@ pub fn view(world: &World, path: &str) -> Option<Value> {
         "stream": stream,
         "ending": stream.ending,
         "sequel": stream.sequel,
+        "fields": execution.steps.len().checked_sub(1).map_or_default(|last| execution.changed_fields(last)),
         "properties": properties,
     }))
 }

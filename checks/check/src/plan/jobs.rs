@@ -1,6 +1,6 @@
 //! A plan, and its jobs.
 
-use raftlab_actors::{Allowed, Setup};
+use raftlab_actors::{Allowed, Bounds, Setup};
 use raftlab_ask::Question;
 use raftlab_core::Rule;
 use raftlab_guided::{DEFAULT_BUDGET, Guided};
@@ -31,6 +31,8 @@ pub struct Plan {
     pub without: Option<&'static Counterexample>,
     /// The names that `--allow` has given.
     pub allowed: Allowed,
+    /// The expressions of `--always`.
+    pub always: Vec<Question>,
     /// The jobs, in the order in which they start.
     pub jobs: Vec<Job>,
     /// Number of the first jobs that run side by side. The others then run one after another.
@@ -45,6 +47,8 @@ pub struct Plan {
 pub enum Job {
     /// The search of all states of one world.
     World(Box<WorldJob>),
+    /// The search of one world for a state in which an expression is false.
+    Always(Box<AlwaysJob>),
     /// A guided search for a violation.
     Guided(Box<GuidedJob>),
     /// A guided search for an answer.
@@ -83,6 +87,17 @@ pub struct WorldJob {
     pub control: Option<(Setup, Method)>,
 }
 
+/// The search of all states of one world for the user's own invariants.
+#[derive(Clone)]
+pub struct AlwaysJob {
+    /// The world.
+    pub world: World,
+    /// The invariants.
+    pub questions: Vec<Question>,
+    /// Threads and limits.
+    pub method: Method,
+}
+
 /// A guided search for a violation.
 #[derive(Clone)]
 pub struct GuidedJob {
@@ -116,6 +131,14 @@ impl Plan {
         })
     }
 
+    /// Returns the world of the user's bounds, with which the search for the answer to a question begins.
+    pub fn first_world(&self) -> Option<&Bounds> {
+        match self.jobs.first()? {
+            Job::Question(_, search) => search.first_world.as_ref(),
+            _ => None,
+        }
+    }
+
     /// Returns whether all suites run as they are, with the jobs that belong to no world.
     pub fn is_whole(&self) -> bool {
         self.worlds().any(|job| job.refutation.is_some())
@@ -134,6 +157,7 @@ impl Plan {
     /// Returns the plan with only this `job`.
     pub(super) fn with_only(&self, job: Job) -> Plan {
         Plan {
+            always: Vec::new(),
             jobs: vec![job],
             side_by_side: 0,
             ..self.clone()
@@ -147,7 +171,7 @@ impl Job {
         match self {
             Job::World(job) if job.refutation.is_some() => 30,
             Job::World(_) | Job::Question(..) | Job::Trial(_) => 1,
-            Job::OneServer(..) | Job::SecondOpinion(..) => 8,
+            Job::Always(_) | Job::OneServer(..) | Job::SecondOpinion(..) => 8,
             Job::Guided(job) => 1 + 1500 * job.search.budget / DEFAULT_BUDGET,
         }
     }

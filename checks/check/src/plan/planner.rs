@@ -13,7 +13,7 @@ use raftlab_traces::gallery::Counterexample;
 
 use super::bounds::{Ineffective, Refusal};
 use super::jobs::{GuidedJob, Job, Plan, World, WorldJob};
-use super::{method, random, run, weaken, worlds};
+use super::{always, method, random, run, weaken, worlds};
 use crate::cli::Name;
 use crate::request::{Environment, Request, Task};
 
@@ -132,6 +132,7 @@ fn attempt(request: &Request, environment: &Environment) -> Result<Plan, Refusal
         request: method::with_seed_of_walks(request, environment),
         without: request.start.without.or(of_trace),
         allowed: Allowed::new(allowed),
+        always: Vec::new(),
         jobs: Vec::new(),
         side_by_side: 0,
         workers: request.threads.map_or(environment.cores, usize::from),
@@ -153,6 +154,7 @@ fn attempt(request: &Request, environment: &Environment) -> Result<Plan, Refusal
             plan.jobs.push(Job::World(job.into()));
         }
     }
+    always::add(&mut plan)?;
     run::add_whole_search(&mut plan);
     run::check_budget(&plan)?;
     Ok(plan)

@@ -50,7 +50,7 @@ fn group(job: &Job) -> Group {
                 _ => (Round::Others, suite),
             }
         }
-        Job::Guided(_) | Job::Question(..) => (Round::Others, "samples"),
+        Job::Always(_) | Job::Guided(_) | Job::Question(..) => (Round::Others, "samples"),
         Job::SecondOpinion(..) | Job::Trial(_) => (Round::Others, "comparisons"),
     }
 }

@@ -17,6 +17,7 @@ pub(crate) fn of_run(report: &Report) -> Value {
         wanted.map(of_job)
     };
     json["checks"] = jobs(|job| matches!(job, Source::World { .. })).collect();
+    json["always"] = jobs(|job| matches!(job, Source::Always(_))).collect();
     json["steps"] = jobs(|job| matches!(job, Source::Server(..))).collect();
     let samples = jobs(|job| matches!(job, Source::Sample(_)));
     let (named, random): (Vec<_>, Vec<_>) = samples.partition(|job| job["name"].is_string());
@@ -45,6 +46,7 @@ fn of_job(job: &JobReport) -> Value {
             json["trace"] = json!(trace);
             json
         }
+        Source::Always(bounds) => json!({"bounds": bounds, "states": job.count.0, "trace": trace}),
         Source::Sample(sample) => {
             let mut json = json!(sample);
             if let Some(found) = sample.found {

@@ -250,7 +250,7 @@ pub(crate) fn verdict_line(verdict: Verdict, explanation: &str, console: &Consol
 }
 
 /// Returns the symbol of a verdict in its color.
-pub(super) fn mark(verdict: Verdict, console: &Console) -> String {
+pub(crate) fn mark(verdict: Verdict, console: &Console) -> String {
     match tables::symbol(verdict) {
         (symbol, Tone::Good) => console.green(symbol),
         (symbol, Tone::Bad) => console.red(symbol),

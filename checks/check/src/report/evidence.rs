@@ -3,11 +3,12 @@
 use std::path::PathBuf;
 
 use raftlab_actors::Weakening;
+use raftlab_ask::{Example, Question};
 use raftlab_common::Failure;
 use raftlab_traces::core_files::{self, Code};
 use raftlab_traces::execution::{Ending, Execution};
 use raftlab_traces::gallery::{self, Counterexample};
-use raftlab_traces::trace::{NO_RULE, Trace};
+use raftlab_traces::trace::{NO_RULE, Trace, TraceError};
 use raftlab_viewer::stream::Stream;
 
 use super::note::{Form, Note, noun};
@@ -36,6 +37,11 @@ impl Evidence {
     /// Returns the counterexample of these `results`, if they have one.
     pub fn of(results: &Results) -> Result<Option<Evidence>, Failure> {
         let plan = results.plan;
+        let rule = plan.without.map_or(NO_RULE, |rule| rule.name);
+        if let Some((question, example)) = results.counterexample() {
+            return Evidence::of_expression(*question, example, rule).map(Some);
+        }
+
         let of_world = results.worlds.iter().find_map(|world| {
             let violation = world.result.as_ref().ok()?.violation.as_ref()?;
             let number = world.job.world.place.map_or(1, |place| place.number);
@@ -54,7 +60,6 @@ impl Evidence {
         };
 
         // The replay of the trace also marks the steps that break an invariant which the search has not checked.
-        let rule = plan.without.map_or(NO_RULE, |rule| rule.name);
         let trace = Trace::new(rule, violation, bounds, &rerun.to_string())?;
         let execution = trace
             .replay()
@@ -77,6 +82,32 @@ impl Evidence {
             trace,
             ending,
         }))
+    }
+
+    /// Returns the evidence against one of the user's own invariants. `rule` is the disabled one.
+    fn of_expression(
+        question: Question,
+        example: &Example,
+        rule: &str,
+    ) -> Result<Evidence, Failure> {
+        let unreplayable = |error: TraceError| Failure::internal(error.to_string());
+        let trace = question.trace(example, rule).map_err(unreplayable)?;
+        let execution = trace.replay().map_err(unreplayable)?;
+        let ending = Ending {
+            property: question.property,
+            step: Some(execution.steps.len()),
+            why: question.ending(&example.explanation),
+            sequel: Vec::new(),
+        };
+        let picture = execution.stream_to("Your invariant does not hold.", Some(&ending));
+        Ok(Evidence {
+            path: "always".into(),
+            page: picture.clone(),
+            picture,
+            last_step: last_step(&execution),
+            trace,
+            ending,
+        })
     }
 }
 

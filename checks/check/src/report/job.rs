@@ -12,10 +12,10 @@ use super::evidence::{Evidence, places};
 use super::guided::{self, SampleReport};
 use super::note::{Note, by_label};
 use super::one_server::{self, Story};
-use super::world;
-use crate::run::{GuidedResult, Results, WorldResult};
+use super::{always, world};
+use crate::run::{AlwaysResult, GuidedResult, Results, WorldResult};
 
-/// The result of the search of one world, of a random search, or of a test of one server.
+/// The result of one search of a world, of a random search, or of a test of one server.
 pub(crate) struct JobReport<'r> {
     pub verdict: Verdict,
     pub explanation: String,
@@ -58,6 +58,7 @@ pub(crate) enum Source<'r> {
         result: Option<&'r SearchResult>,
         hints: BTreeMap<&'static str, String>,
     },
+    Always(&'r Bounds),
     Sample(SampleReport<'r>),
     Server(&'r ServerResult, Option<Story>),
 }
@@ -69,7 +70,8 @@ impl<'r> JobReport<'r> {
         let servers = run.servers.iter().map(JobReport::of_server);
         let samples = run.samples.iter().map(JobReport::of_sample);
         let worlds = run.worlds.iter().map(|world| Self::of_world(run, world));
-        let mut jobs: Vec<_> = servers.chain(samples).chain(worlds).collect();
+        let always = run.always.iter().map(|result| Self::of_always(run, result));
+        let mut jobs: Vec<_> = servers.chain(samples).chain(worlds).chain(always).collect();
 
         // A change of the design can give dozens of worlds the same problem, so the first of a suite stands for all.
         let is_only = plan.jobs.len() == 1 || plan.worlds().count() == 1;
@@ -87,7 +89,7 @@ impl<'r> JobReport<'r> {
                 Prominence::Line
             };
 
-            if let Some(rule) = plan.without {
+            if let Some(rule) = plan.without.filter(|_| !job.is_addition()) {
                 job.notes.insert(0, Note::new("without", rule.name));
             }
             if job.verdict == Verdict::Violated {
@@ -140,6 +142,40 @@ impl<'r> JobReport<'r> {
             ],
             ..JobReport::new(world.verdict(), world.suite().name, source)
         }
+    }
+
+    fn of_always(run: &Results, result: &'r AlwaysResult) -> JobReport<'r> {
+        let bounds = &result.job.world.setup.bounds;
+        let states = result.searched.states;
+        let seconds = result.elapsed.as_secs_f64();
+        let effort = [counted(grouped(states), "state"), format!("{seconds:.1} s")];
+        let mut notes = vec![Note::list("always", effort)];
+        if result.found.is_some() {
+            notes.insert(0, Note::list("world", [bounds]));
+        }
+        JobReport {
+            explanation: always::explanation(result),
+            subject: format!("--always in {bounds}"),
+            count: (states, "states"),
+            seconds,
+            notes,
+            commands: Vec::from_iter(
+                result
+                    .found
+                    .as_ref()
+                    .map(|_| Note::command("rerun", &run.plan.request_for(&result.job.world))),
+            ),
+            ..JobReport::new(
+                result.verdict(),
+                result.job.world.suite().name,
+                Source::Always(bounds),
+            )
+        }
+    }
+
+    /// Returns whether its notes only continue those of its world.
+    fn is_addition(&self) -> bool {
+        matches!(self.source, Source::Always(_)) && self.verdict != Verdict::Violated
     }
 
     fn of_sample(result: &'r GuidedResult) -> JobReport<'r> {

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use raftlab_actors::{Bounds, BoundsPart};
 use raftlab_ask::{Datum, Example, Missing, NotFound, Quantifier, Question};
-use raftlab_common::format::enumerated;
+use raftlab_common::format::{enumerated, grouped};
 use raftlab_common::{Verdict, exit};
 use raftlab_guided::Covered;
 use raftlab_traces::execution::Execution;
@@ -70,6 +70,8 @@ struct SearchReport {
     skipped_fields: Vec<String>,
     limits: BTreeMap<&'static str, u64>,
     panicked: bool,
+    /// Number of states in the world of the user's bounds, if all of them were visited.
+    first_world_states: Option<u64>,
 }
 
 impl AnswerReport {
@@ -141,6 +143,10 @@ impl AnswerReport {
             let warnings = answer::warnings(not_found).into_iter();
             notes.extend(warnings.map(|text| Note::new("warning", text)));
         }
+        let complete = plan
+            .first_world()
+            .and_then(|first| covered.complete.iter().find(|(bounds, _)| bounds == first));
+        notes.extend(complete.map(|(bounds, _)| Note::list("world", [bounds])));
         notes.push(Note::command("longer", &plan.longer(covered.elapsed)));
 
         let wanted = match question.quantifier {
@@ -154,7 +160,7 @@ impl AnswerReport {
             answer::extent(&limits),
             answer::options(&limits[usize::from(self.from.is_some())..])
         );
-        let (answer, exit, conclusion) = match (&error, guided::undecided(covered)) {
+        let (answer, exit, mut conclusion) = match (&error, guided::undecided(covered)) {
             (Some(error), _) => ("error", exit::DATA, error.clone()),
             (None, Some(why)) => (
                 "undecided",
@@ -169,6 +175,13 @@ impl AnswerReport {
                 ),
             ),
         };
+        if plan.first_world().is_some() && error.is_none() {
+            let start = complete.map_or_else(
+                || "The world of your bounds was not searched completely.".into(),
+                |(_, states)| format!("The world of your bounds was searched completely, and has no {wanted} in its {} states.", grouped(*states)),
+            );
+            conclusion = format!("{start} {conclusion}");
+        }
 
         let skipped_fields = answer::missing_fields(not_found).into_iter();
         let search = SearchReport {
@@ -182,6 +195,7 @@ impl AnswerReport {
                 .map(|limit| (limit.option, limit.value))
                 .collect(),
             panicked: not_found.has_panicked,
+            first_world_states: complete.map(|(_, states)| *states),
         };
         AnswerReport {
             answer,

@@ -81,14 +81,19 @@ impl<'r> Report<'r> {
         }
         notes.extend(hints.iter().map(Note::from));
 
+        // An expression that has no value is a mistake in the input, and says nothing about the core.
+        let error = run
+            .counterexample()
+            .and_then(|(_, example)| example.explanation.error.as_ref());
         Report {
             schema: "raftlab-check/4",
-            verdict,
+            verdict: error.map_or(verdict, |_| Verdict::Error),
             explanation: match &damage {
                 Some(damage) => damage.explanation.clone(),
                 None => verdict::explanation(run),
             },
             exit: match verdict {
+                _ if error.is_some() => exit::DATA,
                 Verdict::Incomplete if request.allows_incomplete => exit::OK,
                 _ => verdict.exit(),
             },

@@ -19,6 +19,7 @@ pub(crate) fn line(activity: Activity, done: Done, plan: &Plan) -> String {
         Activity::Refuting(main) => format!("without {}", main.rule),
         Activity::Exploring(name, _) if plan.side_by_side > 1 => name.into(),
         Activity::Exploring(name, progress) => format!("{name} · {}", describe(progress)),
+        Activity::Checking(name) => format!("{name} · --always"),
         Activity::Sampling(search, covered)
             if jobs == 1 || matches!(search.aim, Aim::ViolationOrMistake) =>
         {

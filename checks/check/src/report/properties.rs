@@ -6,7 +6,7 @@ use raftlab_common::Verdict;
 use raftlab_suites::main_checks::{MAIN_CHECKS, MainCheck};
 use serde::Serialize;
 
-use super::guided;
+use super::{always, guided};
 use crate::run::Results;
 
 /// The outcome for one property, in all searches of a run.
@@ -25,7 +25,7 @@ pub(crate) struct PropertyRow {
 /// that this or a later search has found to be broken.
 pub(super) fn rows(run: &Results, violated: &[&'static str]) -> Vec<PropertyRow> {
     let named = run.plan.request.properties();
-    let has_cluster = !run.worlds.is_empty() || run.plan.request.is_random;
+    let has_cluster = run.plan.worlds().count() > 0 || run.plan.request.is_random;
     let main = MAIN_CHECKS.iter().map(|main| main.property);
     let expected = main.filter(|_| has_cluster && named.is_empty());
     let searches = run.searches();
@@ -56,7 +56,9 @@ pub(super) fn rows(run: &Results, violated: &[&'static str]) -> Vec<PropertyRow>
                 verdict,
                 outcome,
                 // A violation is what matters, and a run of all suites has its own table.
-                is_detail: !is_important(property) || !violated.is_empty() || run.plan.is_whole(),
+                is_detail: !is_important(property)
+                    || run.verdict() == Verdict::Violated
+                    || run.plan.is_whole(),
             });
         }
     }
@@ -75,7 +77,8 @@ pub(super) fn rows(run: &Results, violated: &[&'static str]) -> Vec<PropertyRow>
             is_detail: false,
         }
     };
-    violated.iter().map(of_violation).chain(rows).collect()
+    let rows = violated.iter().map(of_violation).chain(rows);
+    rows.chain(always::rows(run)).collect()
 }
 
 /// Returns the outcome for a `property` that was not found to be broken.
@@ -89,7 +92,7 @@ fn outcome(run: &Results, property: &Property) -> (Verdict, &'static str) {
     });
     let is_decided =
         !run.is_cut_short && searches.iter().all(|result| result.has_verified(property));
-    let is_unexercised = match run.samples.first().filter(|_| run.worlds.is_empty()) {
+    let is_unexercised = match run.samples.first().filter(|_| run.plan.request.is_random) {
         Some(random) => guided::unexercised(random).contains(&property.name),
         None => is_decided && (searches.is_empty() || run.has_exercised(property) == Some(false)),
     };

@@ -120,6 +120,7 @@ fn unfinished(run: &Results) -> Option<Note> {
     for job in &run.unfinished {
         match job {
             Job::World(job) => suites.push(job.world.suite().name),
+            Job::Always(_) => drop(others.insert("the search for --always")),
             Job::OneServer(..) => drop(others.insert("the test of one server")),
             Job::SecondOpinion(..) => drop(others.insert("the comparison with stateright")),
             Job::Guided(job) if job.has_subject(Subject::Progress) => {

@@ -4,7 +4,7 @@ use raftlab_common::Verdict;
 use raftlab_common::format::grouped;
 
 use super::note::{quoted_name, quoted_names};
-use super::{allowances, guided, one_server, world};
+use super::{allowances, always, guided, one_server, world};
 use crate::run::Results;
 
 /// Explains the verdict in one sentence. It names the first cause, whose details may have scrolled out of sight.
@@ -27,6 +27,9 @@ pub(crate) fn explanation(run: &Results) -> String {
     if let Some(problem) = servers.find_map(one_server::headline) {
         return problem;
     }
+    if let Some(result) = run.always.iter().find(|result| result.verdict() == verdict) {
+        return always::explanation(result);
+    }
     if let Some(world) = run.worlds.iter().find(|world| world.verdict() == verdict) {
         return match run.plan.worlds().count() {
             1 => world::explanation(world),
@@ -42,6 +45,7 @@ pub(crate) fn explanation(run: &Results) -> String {
     }
     cause_in_second_opinion(run)
         .or_else(|| cause_in_coverage(run))
+        .or_else(|| Some(format!("no violation. {}", always::doubts(run).first()?)))
         .unwrap_or_else(|| verdict.explanation().into())
 }
 
@@ -82,6 +86,7 @@ fn explanation_of_success(run: &Results) -> String {
             rule.name
         ));
     }
+    sentences.extend(always::doubts(run));
     sentences.extend(allowances::sentences(run));
     sentences.join(". ")
 }

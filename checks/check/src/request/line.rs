@@ -177,6 +177,7 @@ impl Request {
         flags.plain("allow-incomplete", self.allows_incomplete);
         flags.plain("no-damage-search", self.skips_damage);
         flags.value("property", &self.subject.properties);
+        flags.value("always", &self.always);
         flags.of_bounds(&self.subject.bounds);
         flags.value("budget", self.budget_percent);
         flags.value("for", self.time.map(exact_time));

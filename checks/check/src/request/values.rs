@@ -23,6 +23,8 @@ pub struct Request {
     pub start: StartArgs,
     /// Properties and bounds.
     pub subject: SubjectArgs,
+    /// `--always` of `check run`.
+    pub always: Vec<String>,
     /// `--allow`.
     pub allowances: Vec<&'static Allowance>,
     /// `--allow-incomplete`.
@@ -87,6 +89,7 @@ impl Request {
             Some(Command::Run(args)) => Request {
                 start: args.start,
                 subject: args.subject,
+                always: args.always,
                 allowances: args.allow.allowances,
                 allows_incomplete: args.allow_incomplete,
                 skips_damage: args.no_damage_search,

@@ -48,6 +48,8 @@ pub enum Activity<'a> {
     Refuting(&'a MainCheck),
     /// It searches all states of a world, under this name.
     Exploring(&'a str, &'a Progress),
+    /// It checks the user's own invariants in a world of this suite.
+    Checking(&'a str),
     /// It takes random steps.
     Sampling(&'a Guided, &'a Covered),
     /// It makes a counterexample short.

@@ -1,11 +1,12 @@
 //! The outcome of each kind of job.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use raftlab_actors::Bounds;
-use raftlab_ask::{Answer, Question};
+use raftlab_ask::{Answer, Example, Question};
 use raftlab_common::{Failure, Verdict};
-use raftlab_guided::{Covered, Found};
+use raftlab_guided::{Covered, Found, OneWorld};
 use raftlab_one_server::ServerResult;
 use raftlab_search::{Engine, SearchResult};
 use raftlab_suites::allowances::need_of;
@@ -14,11 +15,12 @@ use raftlab_suites::experiment::Experiment;
 use raftlab_suites::main_checks::MainCheck;
 use raftlab_suites::second_opinion::SecondOpinion;
 
-use crate::plan::{GuidedJob, Stage, Trial, WorldJob};
+use crate::plan::{AlwaysJob, GuidedJob, Stage, Trial, WorldJob};
 
 /// The outcome of one job.
 pub(super) enum Outcome<'p> {
     World(Box<WorldResult<'p>>),
+    Always(Box<AlwaysResult<'p>>),
     Guided(Box<GuidedResult<'p>>),
     Answer(Question, Box<Answer<Covered>>),
     Trial(Box<TrialResult<'p>>),
@@ -59,6 +61,18 @@ pub struct MainResult {
     pub verdict: Verdict,
 }
 
+/// Result for the user's own invariants in one world.
+pub struct AlwaysResult<'p> {
+    /// The job.
+    pub job: &'p AlwaysJob,
+    /// What was searched.
+    pub searched: OneWorld,
+    /// An expression, with an execution after which it is false, or ends in an error.
+    pub found: Option<(Question, Example)>,
+    /// Duration of the search.
+    pub elapsed: Duration,
+}
+
 /// Result of a guided search for a violation.
 pub struct GuidedResult<'p> {
     /// The job.
@@ -85,6 +99,7 @@ impl Outcome<'_> {
     pub fn verdict(&self) -> Verdict {
         match self {
             Outcome::World(world) => world.verdict(),
+            Outcome::Always(result) => result.verdict(),
             Outcome::Guided(guided) => guided.verdict(),
             // An answer says nothing about what was not searched.
             Outcome::Answer(..) => Verdict::Incomplete,
@@ -167,6 +182,17 @@ impl MainResult {
             failure,
             is_allowed: allowed.has(check.property.name),
             verdict,
+        }
+    }
+}
+
+impl AlwaysResult<'_> {
+    /// Returns the verdict, as far as it depends on this world alone.
+    pub fn verdict(&self) -> Verdict {
+        match (&self.found, self.searched.limit) {
+            (Some(_), _) => Verdict::Violated,
+            (None, Some(_)) => Verdict::Incomplete,
+            (None, None) => Verdict::Verified,
         }
     }
 }

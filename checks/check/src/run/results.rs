@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use raftlab_actors::Violation;
 use raftlab_actors::{Class, MessageKinds, Property};
-use raftlab_ask::{Answer, Question};
+use raftlab_ask::{Answer, Example, Question, Usage};
 use raftlab_common::Verdict;
 use raftlab_core::{Body, Set};
 use raftlab_engine::Limit;
@@ -17,8 +17,8 @@ use raftlab_suites::second_opinion::SecondOpinion;
 use raftlab_traces::execution::Ending;
 use raftlab_traces::gallery::Counterexample;
 
-use super::outcomes::{GuidedResult, MainResult, Outcome, TrialResult, WorldResult};
-use crate::plan::{Gravity, Hint, Job, Plan, Stage, Standing};
+use super::outcomes::{AlwaysResult, GuidedResult, MainResult, Outcome, TrialResult, WorldResult};
+use crate::plan::{AlwaysJob, Gravity, Hint, Job, Plan, Stage, Standing};
 
 /// The outcomes of the jobs of a plan, by their kind. Apart from those of trials, at most one is a violation.
 pub struct Results<'p> {
@@ -26,6 +26,10 @@ pub struct Results<'p> {
     pub plan: &'p Plan,
     /// Worlds, in the order of the catalogue.
     pub worlds: Vec<WorldResult<'p>>,
+    /// Searches for the user's own invariants.
+    pub always: Vec<AlwaysResult<'p>>,
+    /// Each of those invariants, with what all its evaluations have shown.
+    pub usages: Vec<(Question, Usage)>,
     /// Main properties.
     pub main: Vec<MainResult>,
     /// Checks of one server.
@@ -67,6 +71,12 @@ impl<'p> Results<'p> {
         let mut results = Results {
             plan,
             worlds: Vec::new(),
+            always: Vec::new(),
+            usages: plan
+                .always
+                .iter()
+                .map(|question| (*question, question.usage()))
+                .collect(),
             main: Vec::new(),
             servers: Vec::new(),
             second_opinions: Vec::new(),
@@ -94,6 +104,7 @@ impl<'p> Results<'p> {
                     results.main.extend(world.main.clone());
                     results.worlds.push(*world);
                 }
+                Outcome::Always(result) => results.always.push(*result),
                 Outcome::Guided(sample) => results.samples.push(*sample),
                 Outcome::Answer(question, answer) => results.answer = Some((question, *answer)),
                 Outcome::Trial(trial) => results.trials.push(*trial),
@@ -113,12 +124,20 @@ impl<'p> Results<'p> {
         let of_opinions = self.second_opinions.iter().map(SecondOpinion::verdict);
         let verdicts = of_worlds
             .chain(of_servers)
+            .chain(self.always.iter().map(AlwaysResult::verdict))
             .chain(of_main)
             .chain(of_opinions)
             .chain(self.samples.iter().map(GuidedResult::verdict))
             .chain(self.trials.iter().map(|trial| trial.experiment().verdict()));
 
+        let mut usages = self.usages.iter().map(|(_, usage)| usage);
         match overall(verdicts, self.is_cut_short) {
+            Verdict::Verified if usages.clone().any(|usage| !usage.has_had_value) => {
+                Verdict::Vacuous
+            }
+            Verdict::Verified if usages.any(|usage| !usage.missing.is_empty()) => {
+                Verdict::Incomplete
+            }
             Verdict::Verified if self.unexercised().is_some() => Verdict::Vacuous,
             Verdict::Verified if self.unnoticed_rule().is_some() => {
                 let mut controls = self.worlds.iter().map(|world| world.control);
@@ -130,6 +149,23 @@ impl<'p> Results<'p> {
             }
             verdict => verdict,
         }
+    }
+
+    /// Returns the execution in which one of the user's own invariants fails, if there is one.
+    pub fn counterexample(&self) -> Option<&(Question, Example)> {
+        self.always.iter().find_map(|result| result.found.as_ref())
+    }
+
+    /// Returns whether every world was searched to its end for one of the user's own invariants.
+    pub fn has_searched_all_for(&self, question: &Question) -> bool {
+        let has_it = |job: &AlwaysJob| {
+            job.questions
+                .iter()
+                .any(|other| other.text() == question.text())
+        };
+        let is_open = |job: &&Job| matches!(job, Job::Always(job) if has_it(job));
+        let is_stopped = |result: &AlwaysResult| result.found.is_some() && has_it(result.job);
+        !self.unfinished.iter().any(is_open) && !self.always.iter().any(is_stopped)
     }
 
     /// Returns whether some world has put a property to the test, or `None` if it has no witness to tell.

@@ -6,6 +6,7 @@ use std::time::Instant;
 
 use parking_lot::Mutex;
 use raftlab_actors::{Allowed, Setup};
+use raftlab_ask::Question;
 use raftlab_common::{Failure, Verdict, exit};
 use raftlab_engine::AuditSample;
 use raftlab_guided::Guided;
@@ -16,7 +17,7 @@ use rayon::ThreadPoolBuilder;
 use rayon::prelude::*;
 
 use super::events::{Activity, Done, Event};
-use super::outcomes::{GuidedResult, MainResult, Outcome, TrialResult, WorldResult};
+use super::outcomes::{AlwaysResult, GuidedResult, MainResult, Outcome, TrialResult, WorldResult};
 use super::results::Results;
 use crate::plan::{GuidedJob, Job, Plan, Trial, WorldJob, is_same_search};
 
@@ -149,6 +150,20 @@ impl Runner<'_> {
         let allowed = &self.allowed;
         Ok(match job {
             Job::World(job) => Outcome::World(self.explore(job)?.into()),
+            Job::Always(job) => {
+                self.tell(Activity::Checking(job.world.suite().name));
+                let start = Instant::now();
+                let method = self.stoppable(&job.method);
+                let (searched, found) =
+                    Question::answer_any_in(&job.questions, &job.world.setup, &method)?;
+                let elapsed = start.elapsed();
+                Outcome::Always(Box::new(AlwaysResult {
+                    job,
+                    searched,
+                    found,
+                    elapsed,
+                }))
+            }
             Job::Guided(job) => Outcome::Guided(self.sample(job)?.into()),
             Job::Trial(trial) => Outcome::Trial(self.try_rule(trial)?.into()),
             Job::Question(question, search) => {

@@ -3,8 +3,8 @@
 use std::cell::LazyCell;
 
 use raftlab_core::{
-    Answer, Body, Chunk, Flow, Index, Input, LogId, Membership, Progress, Raft, ServerId, Snapshot,
-    Stored,
+    Answer, Body, Chunk, Entry, Flow, Index, Input, LogId, Membership, Progress, Raft, ServerId,
+    Snapshot, Stored,
 };
 
 use super::core_step::{CoreStep, Omitted, require};
@@ -69,10 +69,15 @@ fn defect(snapshot: &Snapshot, ahead: &Observed, initial: &Membership) -> Option
 
     let state = encode(covered);
     if state != *snapshot.reference {
+        let listed = |entries: &[Entry]| {
+            let entries: Vec<_> = entries.iter().map(Entry::to_string).collect();
+            entries.join(", ")
+        };
         return Some(format!(
-            "has the entries {:?}, but {} has applied {covered:?}",
-            decode(&snapshot.reference),
-            ahead.id()
+            "has the entries [{}], but {} has applied [{}]",
+            listed(&decode(&snapshot.reference)),
+            ahead.id(),
+            listed(covered)
         ));
     }
     if snapshot.length != state.len() as u64 {

@@ -32,8 +32,8 @@ pub enum Outcome {
     NoLongerOccurs,
     /// All steps are possible, and the property holds, but not because of a fix: the rule is still disabled.
     Outdated,
-    /// The next step of the trace is no longer possible.
-    Impossible(TraceError),
+    /// The next step of the trace is no longer possible. The labels are those of the steps that are.
+    Impossible(TraceError, Vec<String>),
 }
 
 impl Trace {
@@ -48,6 +48,15 @@ impl Trace {
         let keys = [QUESTION, REMARK, MISTAKE];
         let may_forget = keys.iter().all(|key| self.fact(key).is_none());
         self.take_steps(may_forget)
+    }
+
+    /// Like [`attempt`](Trace::attempt), but keeps every step.
+    ///
+    /// # Errors
+    ///
+    /// Fails if a fact that counts is missing or invalid.
+    pub fn attempt_whole(&self) -> Result<Replay, TraceError> {
+        self.take_steps(false)
     }
 
     /// Returns whether the file has an `end` line with its number of steps.
@@ -80,7 +89,7 @@ impl Trace {
             }
 
             if execution.take(&model, &step.label).is_none() {
-                break Outcome::Impossible(impossible(&model, &execution, step));
+                break impossible(&model, &execution, step);
             }
         };
 
@@ -109,9 +118,9 @@ impl Trace {
     ///
     /// Fails if the trace is invalid, or a step is not possible.
     pub fn execute(&self) -> Result<Execution, TraceError> {
-        let Replay { execution, outcome } = self.take_steps(false)?;
+        let Replay { execution, outcome } = self.attempt_whole()?;
         match outcome {
-            Outcome::Impossible(error) => Err(error),
+            Outcome::Impossible(error, _) => Err(error),
             Outcome::Reproduced | Outcome::NoLongerOccurs | Outcome::Outdated => Ok(execution),
         }
     }
@@ -122,13 +131,13 @@ impl Trace {
     ///
     /// Fails if the trace is invalid, a step is not possible, or the violation does not occur.
     pub fn replay(&self) -> Result<Execution, TraceError> {
-        let Replay { execution, outcome } = self.take_steps(false)?;
+        let Replay { execution, outcome } = self.attempt_whole()?;
         match outcome {
             Outcome::Reproduced => Ok(execution),
             Outcome::NoLongerOccurs | Outcome::Outdated => {
                 Err(self.error("violates", "this property holds after the last step"))
             }
-            Outcome::Impossible(error) => Err(error),
+            Outcome::Impossible(error, _) => Err(error),
         }
     }
 
@@ -172,7 +181,7 @@ impl Trace {
 }
 
 /// Says that a `step` cannot follow an `execution`, and which similar one can.
-fn impossible(model: &RaftModel, execution: &Execution, step: &Recorded) -> TraceError {
+fn impossible(model: &RaftModel, execution: &Execution, step: &Recorded) -> Outcome {
     let possible = model.successors(execution.last());
     let labels: Vec<_> = possible
         .iter()
@@ -189,5 +198,5 @@ fn impossible(model: &RaftModel, execution: &Execution, step: &Recorded) -> Trac
         "step {number}, `{}`, is no longer possible{hint}",
         step.label
     );
-    TraceError::new(step.line, reason)
+    Outcome::Impossible(TraceError::new(step.line, reason), labels)
 }

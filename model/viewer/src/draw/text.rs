@@ -35,6 +35,7 @@ struct EventRow<'a> {
     /// State of each server, or `None` if it did not change.
     cells: Vec<Option<Vec<String>>>,
     because: &'a [String],
+    readings: &'a [String],
     mistake: Option<&'a str>,
 }
 
@@ -164,6 +165,7 @@ impl<'a> EventRow<'a> {
             event: "start",
             cells,
             because: &[],
+            readings: &[],
             mistake: None,
         }
     }
@@ -181,6 +183,7 @@ impl<'a> EventRow<'a> {
             event: frame.label(),
             cells: (0..frame.after.len()).map(changed_cell).collect(),
             because: &frame.event.because,
+            readings: &frame.event.readings,
             mistake: frame.event.mistake.as_deref(),
         }
     }
@@ -218,6 +221,9 @@ impl<'a> EventRow<'a> {
         if let Some(mistake) = self.mistake {
             let mistake = hanging(reason_head, &wrap(mistake, reason_width));
             lines.extend(mistake.iter().map(|line| red(line)));
+        }
+        for reading in self.readings {
+            lines.extend(hanging("       | ", &wrap(reading, reason_width)));
         }
         lines
     }

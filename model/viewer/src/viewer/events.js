@@ -90,9 +90,11 @@ export function describeEvent(timeline, moment) {
     html("p", { class: "rv-because" }, withCode(`${plainText(reason)}.`)),
   );
 
+  const readings = (event.readings ?? []).map((line) => html("p", { class: "rv-reading" }, line));
+
   return [
     html("span", { class: `rv-time rv-in-${timeline.unit}` }, time, mark),
-    html("div", {}, label, effects, reasons, mistakeLine(event), violationLine(event)),
+    html("div", {}, label, effects, reasons, readings, mistakeLine(event), violationLine(event)),
   ];
 }
 

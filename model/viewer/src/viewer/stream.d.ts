@@ -182,7 +182,8 @@ periods?: Array<Period>,
 request?: Request | null,
 after?: { [key in string]: ServerState },
 mark?: 'commit' | 'election' | 'fault' | 'violation' | 'deletion',
-violation?: Violation | null, }
+violation?: Violation | null,
+readings?: Array<string>, }
 
 export type Subject = "follow" | "resign" | "campaign" | "ask" | "vote" | "pre-vote" | "win" | "append" | "replace" | "back-up" | "commit" | "learn" | "compact" | "install" | "read" | "inherit" | "reflect" | "configure";
 

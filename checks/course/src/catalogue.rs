@@ -1,7 +1,7 @@
 //! Starting points of a session: lessons, built-in scenarios, and rules with their counterexamples.
 
 use raftlab_actors::Weakening;
-use raftlab_runner::simulated::host_bugs::simulated;
+use raftlab_runner::spec::simulated;
 use raftlab_scenario::library::SCENARIOS;
 use raftlab_scenario::{Command, Load, Scenario, Syntax, lesson};
 use raftlab_traces::gallery::{self, Counterexample};

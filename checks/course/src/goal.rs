@@ -12,7 +12,7 @@ mod optional;
 mod situations;
 
 use raftlab_common::suggest::unknown;
-use raftlab_runner::simulated::spec;
+use raftlab_runner::spec;
 use serde::Serialize;
 
 use self::facts::{FACTS, Fact};

@@ -6,7 +6,7 @@ mod scene;
 use std::ops::Range;
 
 use raftlab_common::suggest::unknown;
-use raftlab_runner::simulated::spec;
+use raftlab_runner::spec;
 use raftlab_scenario::lesson::Line;
 use raftlab_scenario::{Command, Scenario};
 use serde::Serialize;
@@ -374,8 +374,8 @@ impl Lesson {
         let mut weakenings = observed
             .settings
             .iter()
-            .map(|settings| spec::weakening(&settings.flags));
-        let of_task = spec::weakening(&task_flags);
+            .map(|settings| spec::Given::of(&settings.flags).weakening);
+        let of_task = spec::Given::of(&task_flags).weakening;
         let has_same_rules = weakenings.next() == Some(of_task)
             && weakenings.all(|later| later.is_none() || later == of_task);
         if has_same_rules {

@@ -145,7 +145,7 @@ pub fn of_refused_change(actions: &[&PlayedLine], report: &Report) -> Option<Str
         is_recent && proposal(line).is_some() && is_open()
     });
 
-    let mut leaderships = report.analysis.leaderships.iter();
+    let mut leaderships = report.analysis.timeline.leaderships.iter();
     let has_leader = leaderships.any(|led| led.span.covers(asked_at));
     let why_and_advice = match decision(last, answers).map(|decided| decided.answer) {
         _ if is_previous_open => {

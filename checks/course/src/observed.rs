@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use raftlab_runner::judge::configurations::Members;
 use raftlab_runner::record::{Change, ChangeKind, Fact};
-use raftlab_runner::report::configurations::Members;
 use raftlab_runner::{Record, Report};
 use raftlab_scenario::Fault;
 use raftlab_viewer::stream::{Event, ServerState, Stream};

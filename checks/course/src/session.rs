@@ -6,10 +6,10 @@ use std::time::Duration;
 use raftlab_common::{Failure, exit};
 use raftlab_judge::journals::Options;
 use raftlab_runner::cluster::Cluster;
+use raftlab_runner::judge::replay;
 use raftlab_runner::monitoring::Span;
 use raftlab_runner::record::Samples;
-use raftlab_runner::report::replay;
-use raftlab_runner::simulated::{self, Limits};
+use raftlab_runner::simulated::{self, Inputs, Limits};
 use raftlab_runner::{Record, Report, Run, Setup, Verdict};
 use raftlab_scenario::{Command, Scenario, ScenarioError, Statement};
 use raftlab_viewer::stream::{Detail, Kind, Stream};
@@ -90,14 +90,7 @@ pub fn play(text: &str, cancel: &Cancel) -> Result<Session, Refused> {
         .iter()
         .any(|statement| statement.command == Command::Down);
 
-    // Sample as little as possible, because metrics take most of the time of a simulation. With a load of clients, the
-    // servers' status is sampled for the curves.
-    let samples = if has_load {
-        Samples::Status
-    } else {
-        Samples::None
-    };
-    let run = simulate(&scenario, samples, cancel, async |cluster| {
+    let run = simulate(&scenario, Samples::All, cancel, async |cluster| {
         // Advance the clock, so that the shutdown comes after the session's end and can be cut from its events.
         cluster.backend.sleep(Duration::from_micros(1)).await;
         cluster.shut_down().await
@@ -256,7 +249,7 @@ pub(crate) fn simulate(
         steps_max: steps_max(scenario, &setup),
         cancel: cancel.clone(),
     };
-    let cluster = simulated::cluster(setup, Box::new(|_| {}), limits)?;
+    let cluster = simulated::cluster(setup, Box::new(|_| {}), limits, Inputs::default())?;
 
     let mut failed_line = None;
     let outcome = simulated::complete(&cluster, async {

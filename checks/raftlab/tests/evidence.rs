@@ -11,7 +11,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use raftlab_runner::report::Check;
+use raftlab_runner::judge::Check;
 use raftlab_runner::{Report, Verdict};
 use raftlab_testing::assert_saved;
 use rayon::prelude::*;

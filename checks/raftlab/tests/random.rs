@@ -6,7 +6,7 @@ use std::time::Duration;
 use raftlab::random::one_replica::WITNESSES;
 use raftlab::random::trial::{Problem, Trial, shrink};
 use raftlab::random::{Tally, store};
-use raftlab_runner::report::Check;
+use raftlab_runner::judge::Check;
 use raftlab_runner::{Report, Setup, Verdict, simulate};
 use raftlab_scenario::Scenario;
 use raftlab_scenario::plan::{LOSSES, Plan};

@@ -109,7 +109,7 @@ fn the_page_of_a_run_ends_where_its_journals_end() {
     let run = dir("page-ends");
     let page = || std::fs::read_to_string(run.join("index.html")).unwrap();
     lab(&["run", "truncated", "--dir", run.to_str().unwrap()]);
-    assert!(page().contains("client: write y = new") && page().contains("n1 leads term 2 after"));
+    assert!(page().contains("client: write y = new") && page().contains("took away the leader"));
     let journals = std::fs::read_dir(run.join("journals"))
         .unwrap()
         .map(|file| file.unwrap());

@@ -41,7 +41,7 @@ fn a_scenario_of_version_0_7_0_passes_however_it_is_saved() {
     let dir = copy();
     let (exit, text) = lab(&dir, &format!("run {SCENARIO}"));
     assert_eq!(exit, 0, "{text}");
-    assert!(text.contains("last = word on all servers"), "{text}");
+    assert!(text.contains("3 servers apply the same"), "{text}");
 
     let path = dir.path().join(SCENARIO);
     let read = || library::find(path.to_str().unwrap()).map(|scenario| scenario.to_string());
@@ -88,7 +88,7 @@ fn a_run_of_version_0_8_0_opens_with_all_that_it_has_recorded() {
 
     let record = &report.record;
     assert_eq!(record.history.len(), 3);
-    let lines = record.repetition().unwrap();
+    let lines = report.repetition();
     assert!(lines.contains(&"put greeting hello".into()), "{lines:?}");
 
     let monitoring = &record.monitoring;

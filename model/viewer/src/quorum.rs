@@ -1,31 +1,26 @@
-//! Which servers can work together. Every sentence about a quorum comes from here, in reports and on pages.
+//! The strength of a cluster over time. Every sentence of a page about a quorum comes from here.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
 use crate::stream::{ServerState, Status};
 
-/// What keeps servers from working together at one moment.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Obstacles {
-    /// The servers that can neither commit nor elect.
-    pub unable: BTreeMap<String, Inability>,
-    /// The links that carry no messages: sender and receiver.
-    pub cut: BTreeSet<(String, String)>,
-}
-
 /// The reason why a server counts for no quorum. Of several, the first is named.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
+#[serde(rename_all = "kebab-case")]
 #[cfg_attr(test, derive(ts_rs::TS))]
 pub enum Inability {
     /// Its process does not run.
     Down,
     /// Its process is paused.
     Paused,
+    /// It does not answer the lab.
+    Silent,
     /// Its disk stores neither entries nor votes in time.
     Stalled,
+    /// It follows no leader, the leader does not hear it, or it does not store what it is sent.
+    OutOfTouch,
 }
 
 /// The strength of a cluster from some time on.
@@ -38,64 +33,38 @@ pub struct Quorum {
     pub voters: Vec<String>,
     /// The servers that count for no quorum.
     pub unable: BTreeMap<String, Inability>,
-    /// Number of further voters that can fail, whichever they are. `None` if no majority can work together.
+    /// Number of further voters that can fail. `None` if the cluster cannot work now.
     pub tolerates: Option<usize>,
+    /// The leader that the lab has seen to work.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub leader: Option<String>,
+    /// The start of the outage that the lab has seen at this time, and its cause.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub outage: Option<(u64, String)>,
 }
 
-impl Obstacles {
-    /// Returns the `voters` that `server` can work with, including itself. No server passes on the messages of another,
-    /// so only direct links count, and they must work in both directions.
-    pub fn partners<'a>(&self, server: &str, voters: &'a [String]) -> Vec<&'a str> {
-        let is_cut = |from: &str, to: &str| self.cut.contains(&(from.into(), to.into()));
-        let is_partner = |voter: &&str| {
-            !self.unable.contains_key(server)
-                && !self.unable.contains_key(*voter)
-                && !is_cut(server, voter)
-                && !is_cut(voter, server)
-        };
-        voters
-            .iter()
-            .map(String::as_str)
-            .filter(is_partner)
-            .collect()
-    }
-
-    /// Returns how many `voters` can fail, whichever they are, while one of the others still works with a majority.
-    /// `None` if none does now.
-    pub fn tolerates(&self, voters: &[String]) -> Option<usize> {
-        let able = voters
-            .iter()
-            .filter(|voter| !self.unable.contains_key(*voter));
-        let reaches: Vec<_> = able
-            .clone()
-            .map(|voter| self.partners(voter, voters).len())
-            .collect();
-        let spare = reaches.iter().max()?.checked_sub(voters.len() / 2 + 1)?;
-        if spare == 0 || reaches.iter().all(|reach| *reach == reaches.len()) {
-            return Some(spare);
+impl Quorum {
+    /// Counts the `voters` that are able to work against the size of a majority.
+    pub fn new(from: u64, voters: &[String], unable: BTreeMap<String, Inability>) -> Quorum {
+        let able = voters.iter().filter(|voter| !unable.contains_key(*voter));
+        Quorum {
+            from,
+            voters: voters.to_vec(),
+            tolerates: able.count().checked_sub(voters.len() / 2 + 1),
+            unable,
+            leader: None,
+            outage: None,
         }
-
-        let after_failure = |failed: &String| {
-            let mut worse = self.clone();
-            worse.unable.insert(failed.clone(), Inability::Down);
-            worse.tolerates(voters).map_or(0, |further| further + 1)
-        };
-        able.map(after_failure).min()
     }
 
-    /// Adds the strength of these `voters` to the list of a stream, unless it is the same as before.
-    pub fn add_quorum(self, quorums: &mut Vec<Quorum>, from: u64, voters: &[String]) {
-        let tolerates = self.tolerates(voters);
-        let is_same = |last: &Quorum| {
-            last.voters == voters && last.unable == self.unable && last.tolerates == tolerates
-        };
-        if !quorums.last().is_some_and(is_same) {
-            quorums.push(Quorum {
-                from,
-                voters: voters.to_vec(),
-                unable: self.unable,
-                tolerates,
-            });
+    /// Adds it to the list of a stream, unless it says the same as the last one.
+    pub fn add_to(self, quorums: &mut Vec<Quorum>) {
+        let continued = quorums.last().map(|last| Quorum {
+            from: self.from,
+            ..last.clone()
+        });
+        if continued.as_ref() != Some(&self) {
+            quorums.push(self);
         }
     }
 }
@@ -106,7 +75,7 @@ pub(crate) fn add_of_states(
     from: u64,
     states: &BTreeMap<String, ServerState>,
 ) {
-    let mut obstacles = Obstacles::default();
+    let mut unable = BTreeMap::new();
     for (name, state) in states {
         let inability = match state.status {
             Status::Down => Inability::Down,
@@ -114,7 +83,7 @@ pub(crate) fn add_of_states(
             Status::Running if state.disk_stalled => Inability::Stalled,
             Status::Running => continue,
         };
-        obstacles.unable.insert(name.clone(), inability);
+        unable.insert(name.clone(), inability);
     }
 
     let log_end = |state: &&ServerState| match state.log.last() {
@@ -126,6 +95,6 @@ pub(crate) fn add_of_states(
         .rev()
         .filter(|state| !state.voters.is_empty());
     if let Some(newest) = members.max_by_key(log_end) {
-        obstacles.add_quorum(quorums, from, &newest.voters);
+        Quorum::new(from, &newest.voters, unable).add_to(quorums);
     }
 }

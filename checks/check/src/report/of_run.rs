@@ -7,6 +7,7 @@ use raftlab_suites::second_opinion::SecondOpinion;
 use serde::Serialize;
 
 use super::allowances::{self, AllowedRow, Offer};
+use super::always;
 use super::changed_core::CoreReport;
 use super::coverage::{self, Coverage};
 use super::damage::Damage;
@@ -108,7 +109,10 @@ impl<'r> Report<'r> {
                 .map(|result| result.report.full_states)
                 .sum(),
             main_properties: run.main.iter().map(MainRow::of).collect(),
-            properties: properties::rows(run, &violated),
+            properties: properties::rows(run, &violated)
+                .into_iter()
+                .chain(always::rows(run))
+                .collect(),
             coverage: coverage::of(&searches),
             states_by_depth: coverage::states_by_depth(&searches),
             notes,

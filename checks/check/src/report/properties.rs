@@ -6,7 +6,7 @@ use raftlab_common::Verdict;
 use raftlab_suites::main_checks::{MAIN_CHECKS, MainCheck};
 use serde::Serialize;
 
-use super::{always, guided};
+use super::guided;
 use crate::run::Results;
 
 /// The outcome for one property, in all searches of a run.
@@ -77,8 +77,7 @@ pub(super) fn rows(run: &Results, violated: &[&'static str]) -> Vec<PropertyRow>
             is_detail: false,
         }
     };
-    let rows = violated.iter().map(of_violation).chain(rows);
-    rows.chain(always::rows(run)).collect()
+    violated.iter().map(of_violation).chain(rows).collect()
 }
 
 /// Returns the outcome for a `property` that was not found to be broken.

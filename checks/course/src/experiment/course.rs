@@ -1,8 +1,8 @@
 //! The experiments of the course.
 
 use raftlab_runner::Record;
+use raftlab_runner::judge::ClusterTimeline;
 use raftlab_runner::monitoring::roles::leaderless;
-use raftlab_runner::report::Analysis;
 use raftlab_workload::operation::Outcome;
 
 use super::{Experiment, Knob};
@@ -198,17 +198,23 @@ const LEASE: Experiment = Experiment {
 fn elections(record: &Record) -> u64 {
     let events = record.monitoring.events.iter();
     let last_term = events.map(|line| line.event.term).max().unwrap_or(0);
-    let leaderships = Analysis::of(record).leaderships;
+    let leaderships = ClusterTimeline::of(record).leaderships;
     last_term - leaderships.first().map_or(0, |first| first.term)
 }
 
 /// Returns the number of elections that were won after the first, even if the same server won again.
 fn leader_changes(record: &Record) -> u64 {
-    Analysis::of(record).leaderships.len().saturating_sub(1) as u64
+    ClusterTimeline::of(record)
+        .leaderships
+        .len()
+        .saturating_sub(1) as u64
 }
 
 fn leaderless_ms(record: &Record) -> u64 {
-    let outages = leaderless(&Analysis::of(record).leaderships, record.stopping_us());
+    let outages = leaderless(
+        &ClusterTimeline::of(record).leaderships,
+        record.stopping_us(),
+    );
     outages.iter().map(|outage| outage.us() / 1000).sum()
 }
 

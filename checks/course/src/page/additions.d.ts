@@ -21,11 +21,11 @@ declare module "#page/answers.js" {
     stream: Stream;
     told: number;
     lines: [at: number, text: string][];
-    is_users_turn: boolean;
+    now: number;
+    users_turn_from: number | null;
     captions: [at: number, text: string][];
     processes: Record<string, { pid: number | null }>;
     last_value: number;
-    outage: string | null;
     ended: { sentence: string; has_passed: boolean; report: string | null } | null;
   }
 }

@@ -30,6 +30,8 @@ const RECAP_US = 3e6;
 const LINES_MAX = 200;
 /** Time for which the page remarks on a leader that has stepped down, in microseconds. */
 const STEP_DOWN_TOLD_US = 15e6;
+/** Length from which an outage replaces the caption, in microseconds: more than an election takes. */
+const OUTAGE_TOLD_US = 3e6;
 /** Section of the dissertation by which a leader without a majority steps down. */
 const QUORUM_RULE = "D 6.2";
 
@@ -76,6 +78,8 @@ class LivePage {
   #untold = [];
   /** The time of the newest event in the list. */
   #toldUpTo = -1;
+  /** False while the picture shows the story. */
+  #isUsersTurn = false;
   /** The line that the cluster is carrying out, if any. */
   #pending = "";
   /** The highest number that has been written to x. */
@@ -114,7 +118,7 @@ class LivePage {
 
     this.#lab.session.close();
     this.#lab.reset("lab");
-    this.#showTitle(news);
+    this.#showTitle(news.users_turn_from !== null);
     this.#lab.screen.showIntroduced(new Introduced({ introduced: [] }));
     find("#lab").classList.add("live");
     find("#lesson").className = "";
@@ -134,7 +138,6 @@ class LivePage {
       const news = await this.#fetchNews(this.#news.told);
       clearTimeout(warning);
       if (this.#lab.viewer !== this.#viewer) return;
-      if (news.is_users_turn !== this.#news.is_users_turn) this.#showTitle(news);
       await this.#add(news);
       this.#drawMoment();
       if (find("#charts").open) this.#drawCharts();
@@ -144,8 +147,8 @@ class LivePage {
     await this.#request("live", { method: "DELETE" }).catch(() => {});
   }
 
-  /** @param {News} news */
-  #showTitle({ is_users_turn: isUsersTurn }) {
+  #showTitle(isUsersTurn) {
+    this.#isUsersTurn = isUsersTurn;
     this.#lab.screen.showTitle({ summary: [isUsersTurn ? TITLE : STORY_TITLE] });
   }
 
@@ -227,13 +230,17 @@ class LivePage {
     if (!wasPaused) this.#viewer.play();
   }
 
+  /** Writes the words around the picture. All of them are about the moment that it shows. */
   #drawMoment() {
-    const { time, faults } = this.#viewer;
-    const { captions, outage, is_users_turn: isUsersTurn } = this.#news;
-    const [since, story = ""] = captions.findLast(([at]) => at <= time) ?? captions[0] ?? [];
-    const usual = isUsersTurn ? YOUR_TURN : story;
-    const caption = outage ? `Outage. ${outage.replaceAll("`", "")}` : usual;
-    find("#lab").classList.toggle("outage", Boolean(outage));
+    const { time, faults, quorum, moment, length } = this.#viewer;
+    const { captions, now, users_turn_from: usersTurnFrom } = this.#news;
+    // Frozen servers take no steps, so the newest moment lasts until now.
+    const until = moment === length && !this.#isPaused ? now : time;
+    const isUsersTurn = usersTurnFrom !== null && usersTurnFrom <= until;
+    if (isUsersTurn !== this.#isUsersTurn) this.#showTitle(isUsersTurn);
+
+    const [since, story = ""] = captions.findLast(([at]) => at <= until) ?? captions[0] ?? [];
+    const caption = outageText(quorum.outage, until) ?? (isUsersTurn ? YOUR_TURN : story);
     this.#eventList.hidden = !isUsersTurn;
     this.#listEvents(time);
     this.#viewer.side.classList.toggle("outdated", this.#viewer.explainedEvent?.at < since);
@@ -261,7 +268,7 @@ class LivePage {
 
     // The story heals the network by itself, so only the user needs this advice.
     const stranded = strandedWrite(this.#viewer.state, this.#viewer.faults);
-    if (stranded && this.#news.is_users_turn) return stranded;
+    if (stranded && this.#isUsersTurn) return stranded;
 
     const stepDown = this.#news.stream.events.findLast(
       ({ at, kind, sections }) => at <= time && kind === "role" && sections?.includes(QUORUM_RULE),
@@ -334,6 +341,12 @@ class LivePage {
 
     if (state.role === "leader" && state.status !== "down") {
       choices.splice(2, 0, this.#strandChoice(name));
+    }
+
+    const [leader] = this.#viewer.leaders;
+    if (this.#viewer.state[leader]?.learners?.includes(name)) {
+      const about = "The learner becomes a voter.";
+      choices.unshift({ label: "Promote", about, line: () => `promote ${name}` });
     }
 
     // A removed server has no process.
@@ -421,9 +434,25 @@ class LivePage {
     if (!response.ok) throw new Error((await response.text()) || GONE);
 
     const answer = await response.json();
-    if (answer?.error) throw new Error(answer.error.replace(/^./, (first) => first.toUpperCase()));
+    if (answer?.error) throw new Error(capitalized(answer.error));
     return answer;
   }
+}
+
+/** Returns a sentence with a capital first letter, unless that belongs to the name of a server. */
+function capitalized(sentence) {
+  return sentence.replace(/^(?!n\d)./, (first) => first.toUpperCase());
+}
+
+/**
+ * Returns the sentence about an outage, if it has lasted for long at a time.
+ * @param {import("#viewer/stream.js").Quorum["outage"]} outage
+ */
+function outageText(outage, time) {
+  if (!outage || time - outage[0] < OUTAGE_TOLD_US) return null;
+  const [since, why] = outage;
+  const seconds = Math.floor((time - since) / 1e6);
+  return `Outage. For ${seconds} s, no leader has been able to confirm a write: ${why.replaceAll("`", "")}.`;
 }
 
 /** Returns a link that opens the HTML of a report in a new tab. */
@@ -442,12 +471,13 @@ function retriedWrite(states) {
 /** Says what will become of a write that only a replaced leader has, if there is one. */
 function strandedWrite(states, faults) {
   const servers = Object.entries(states);
-  for (const [name, { log, commit }] of servers) {
+  for (const [name, { log, commit, status }] of servers) {
     const write = log.findLast((entry) => entry.kind === "command" && entry.index > commit);
     const isReplaced = ([, other]) =>
       other.commit >= write.index && entryAt(other.log, write.index)?.term > write.term;
-    if (write && servers.some(isReplaced) && canHeal(faults)) {
-      const advice = "Press “Heal” to see it overwritten.";
+    const steps = [status === "down" && `restart ${name}`, canHeal(faults) && "press “Heal”"];
+    if (write && servers.some(isReplaced) && steps.some(Boolean)) {
+      const advice = `To see it overwritten, ${steps.filter(Boolean).join(" and ")}.`;
       return `${write.value} is stranded on ${name}: a new leader has committed another entry at its index. ${advice}`;
     }
   }

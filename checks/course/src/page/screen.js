@@ -23,7 +23,7 @@ export class Screen {
   reset(page) {
     this.#closeViewer();
     for (const main of document.querySelectorAll("main")) main.hidden = main.id !== page;
-    find("#lab").classList.remove("live", "ended", "outage", "choosing");
+    find("#lab").classList.remove("live", "ended", "choosing");
     delete find("#lab").dataset.focus;
     find("#levels").replaceChildren();
     find("#lesson").replaceChildren();

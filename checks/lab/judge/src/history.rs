@@ -10,12 +10,23 @@
 //! [`linearizable`]: crate::linearizable
 
 mod logged;
-mod report;
 
 pub use raftlab_workload::operation::{Action, Operation, Outcome};
 
-pub use self::logged::LoggedWrite;
-pub use self::report::{HistoryReport, OtherClients, judge};
+/// A put, delete or compare-and-swap in the servers' log.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct LoggedWrite {
+    /// Key.
+    pub key: String,
+    /// New value; `None` for a delete.
+    pub value: Option<String>,
+    /// True for a compare-and-swap.
+    pub is_conditional: bool,
+    /// Whether the write took effect; `None` if the log does not show that.
+    pub has_effect: Option<bool>,
+    /// Earliest and latest time at which it took effect, in microseconds on the clock of the history.
+    pub between_us: (u64, u64),
+}
 
 /// All operations of a run. At least one is done, each outcome fits its request, and none ends before it starts.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -14,7 +14,10 @@
 //! "one vote per term" is violated when n3 restarts. If the second leader then answers a read with stale data, the
 //! history shows that.
 //!
+//! [`clients`] gives the verdict on a history, with the writes of other clients that the journals show. A module names only those
+//! after it in the order `journals`, `clients`, `linearizable`, `history`.
 
+pub mod clients;
 pub mod history;
 pub mod journals;
 pub mod linearizable;

@@ -3,11 +3,9 @@
 //! | module | contents |
 //! |---|---|
 //! | [`faults`] | fault injection on any backend |
-//! | [`measure`] | clients that measure throughput and latency |
 //! | [`view`] | the status of all servers at one moment |
 
 pub mod faults;
-pub mod measure;
 pub mod view;
 
 use std::collections::BTreeSet;
@@ -18,14 +16,13 @@ use futures_util::future::join_all;
 use parking_lot::Mutex;
 use raftlab_common::{Failure, exit};
 use raftlab_core::ServerId;
-use raftlab_scenario::{Fault, Target};
+use raftlab_scenario::{Fault, Load, Target};
 use raftlab_sim::JoinMode;
 
 use self::view::View;
 use crate::backend::{Backend, StopMode};
 use crate::record::{ChangeKind, Fact, Run, ServerFailure};
-use crate::recording::Recording;
-use crate::simulated::spec;
+use crate::recording::{LoadListener, Recording};
 
 /// Interval at which the status of all servers is polled while waiting for a change.
 pub const LOOKS_EVERY: Duration = Duration::from_millis(20);
@@ -303,6 +300,21 @@ impl Cluster {
         })
     }
 
+    /// Starts clients, and returns without waiting for their end.
+    ///
+    /// # Errors
+    ///
+    /// If clients are already working, or the run is ending.
+    pub fn start_load(&self, load: &Load, listener: LoadListener) -> Result<(), Failure> {
+        if self.run.is_ending() {
+            return Err(Failure::data("the run is ending"));
+        }
+        self.run.begin_load(load, listener)?;
+        self.backend
+            .start_load(load)
+            .inspect_err(|_| self.run.end_load())
+    }
+
     /// Returns an error if a server is not running.
     fn require_running(&self, name: ServerId) -> Result<(), Failure> {
         self.run.server(name)?;
@@ -313,9 +325,10 @@ impl Cluster {
         Ok(())
     }
 
-    /// Returns the minimum election timeout with which servers are started.
+    /// Returns the minimum election timeout of the servers.
     pub fn election_timeout(&self) -> Duration {
-        Duration::from_micros(spec::election_timeout_us(&self.flags.lock()))
+        let now_us = self.run.now();
+        Duration::from_micros(self.run.record().timing(now_us).election_us)
     }
 
     /// Changes the flags of servers that start from now on. Each flag in `new` replaces the old one with the same name,

@@ -19,26 +19,32 @@
 //! Scenario ─▶ play ─▶ Cluster ◀─▶ Backend
 //!                        │           │
 //!                        ▼           ▼
-//!                         Recording ─▶ Record ─▶ Report: verdict, text, page, JSON
+//!                         Recording ─▶ Record ─▶ judge ─▶ Report: text, page, JSON
 //! ```
+//!
+//! A run is played, recorded, judged and reported. A module names only those below it in this table.
 //!
 //! | module | contents |
 //! |---|---|
+//! | [`report`], [`transcript`] | words, pages and JSON, as functions of the record and its verdict |
+//! | [`judge`] | what was observed, the faults that account for it, the checks and the verdict |
+//! | [`simulated`] | the simulator as a backend |
 //! | [`play`] | the lines of a scenario, one after another |
 //! | [`cluster`] | starts and stops servers, and injects faults, on any backend |
-//! | [`backend`], [`simulated`] | what the servers run on, and the simulator as such a backend |
-//! | [`recording`], [`record`] | a run in progress, and the typed facts that it leaves |
-//! | [`transcript`], [`report`] | words, figures and the verdict, as functions of the record |
-//! | [`monitoring`] | what monitoring sees: samples, events and throughput |
+//! | [`recording`], [`backend`] | a run in progress, and what its servers run on |
+//! | [`record`] | the typed facts that a run leaves |
+//! | [`monitoring`], [`spec`], `table` | samples and events, the meaning of the servers' flags, and tables of text |
 
 pub mod backend;
 pub mod cluster;
+pub mod judge;
 pub mod monitoring;
 pub mod play;
 pub mod record;
 pub mod recording;
 pub mod report;
 pub mod simulated;
+pub mod spec;
 mod table;
 pub mod transcript;
 

@@ -14,7 +14,10 @@ use raftlab_common::format::duration;
 use serde::{Deserialize, Serialize};
 
 pub use self::sample::{PeerSample, Role, Sample, majority_heard_ms_ago};
-pub use self::span::{Span, seconds};
+pub use self::span::{Span, joined, seconds};
+
+/// Interval between two samples of a server's status and metrics, in microseconds.
+pub const SAMPLES_EVERY_US: u64 = 200_000;
 
 /// Everything that monitoring has recorded of a cluster.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -57,23 +60,6 @@ pub struct Second {
     /// 99th percentile of the latency of successful operations in microseconds; 0 if there were none.
     #[serde(default)]
     pub p99_us: u64,
-}
-
-impl EventLine {
-    /// Returns the new role, if this event is a change of role.
-    pub fn role(&self) -> Option<Role> {
-        self.event.role()
-    }
-
-    /// Returns whether the server starts an election because its leader asked it to.
-    pub fn is_transfer(&self) -> bool {
-        self.event.is_transfer()
-    }
-
-    /// Returns the leader, if the server learned in this event who leads.
-    pub fn leader(&self) -> Option<&str> {
-        self.event.leader()
-    }
 }
 
 impl Second {

@@ -9,21 +9,24 @@ pub mod measured;
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
-use std::time::Duration;
 
 use raftlab_api::Consistency;
 use raftlab_api::chaos::FaultCount;
+use raftlab_common::format::duration;
 use raftlab_common::{Failure, micros};
 use raftlab_core::ServerId;
-use raftlab_scenario::{Command, Expect, Load, Measure, Operate, REQUEST_TIMEOUT, Scenario};
+use raftlab_scenario::{Command, Expect, Load, Measure, Operate, Scenario};
 use raftlab_sim::Moment;
 use raftlab_workload::operation::Operation;
 use serde::{Deserialize, Serialize};
 
 pub use self::change::{Change, ChangeKind, ServerFailure};
 use self::measured::Measured;
-use crate::monitoring::{EventLine, Monitoring, Sample, Second, Span, seconds};
-use crate::simulated;
+use crate::monitoring::{EventLine, Monitoring, SAMPLES_EVERY_US, Sample, Second, Span, seconds};
+use crate::spec::{Given, Timing};
+
+/// Name of the simulator as a backend.
+pub const SIMULATOR: &str = "sim";
 
 /// Everything that a finished run leaves.
 #[derive(Debug)]
@@ -111,7 +114,7 @@ pub enum Fact {
     Checked(Checked),
     /// The current step is done.
     StepDone,
-    /// A person or the demo's story has given this line of the scenario language.
+    /// A line of the scenario language that a person has given. Only runs up to version 0.8.0 have it.
     Line(String),
     /// Progress of the demo's story.
     Story(Story),
@@ -203,6 +206,10 @@ pub struct Checked {
 pub struct Record {
     /// Settings of the run.
     pub setup: Setup,
+    /// What its flags mean.
+    pub given: Given,
+    /// The timers of the servers, each from the time on at which they were started with them.
+    timings: Vec<(u64, Timing)>,
     /// Start of the run in microseconds, on its clock.
     pub start_us: u64,
     /// End of the run, or its latest fact, in microseconds. Always later than the start.
@@ -263,7 +270,7 @@ impl Setup {
     /// Returns the settings for a cluster that follows no scenario.
     pub fn by_hand(initial_voters: u64) -> Setup {
         Setup {
-            backend: simulated::NAME.into(),
+            backend: SIMULATOR.into(),
             system: None,
             command: "raftlab up".into(),
             seed: 1,
@@ -277,7 +284,7 @@ impl Setup {
 
     /// Returns whether the servers are simulated.
     pub fn is_simulated(&self) -> bool {
-        self.backend == simulated::NAME
+        self.backend == SIMULATOR
     }
 
     /// Returns the commands of the scenario, in order. Empty without a scenario.
@@ -328,6 +335,8 @@ impl Record {
     /// Creates the record of a run that starts at this time, in microseconds.
     pub fn new(setup: Setup, start_us: u64) -> Record {
         Record {
+            given: Given::of(&setup.flags),
+            timings: vec![(0, Timing::DEFAULT.with(&setup.flags))],
             setup,
             start_us,
             // Plots need a time axis of some length, even if the run ends at once.
@@ -387,7 +396,15 @@ impl Record {
             Fact::Story(story) => self.story = Some(story),
             Fact::Stopped(failure) => _ = self.stopped.get_or_insert(failure),
             Fact::Limit(limit) => self.limit = Some(limit),
-            Fact::Change(change) => self.changes.push(change),
+            Fact::Change(change) => {
+                if let ChangeKind::Started(flags) = &change.kind
+                    && !flags.is_empty()
+                {
+                    self.timings
+                        .push((change.at_us, self.timing(change.at_us).with(flags)));
+                }
+                self.changes.push(change);
+            }
             Fact::Event(event) => self.monitoring.events.push(event),
             Fact::Request(name, client, to) => {
                 self.request_names.insert(client, name);
@@ -522,28 +539,43 @@ impl Record {
         self.setup.commands().nth(step)
     }
 
-    /// Returns the minimum election timeout of the servers at some time, in microseconds. A restart can change it.
-    pub fn election_timeout_us(&self, at_us: u64) -> u64 {
-        let mut flags = self.setup.flags.clone();
-        for change in self.changes.iter().filter(|change| change.at_us <= at_us) {
-            if let ChangeKind::Started(new_flags) = &change.kind {
-                flags.extend_from_slice(new_flags);
-            }
-        }
-        simulated::spec::election_timeout_us(&flags)
+    /// Returns the timers of the servers at some time. A restart can change them.
+    pub fn timing(&self, at_us: u64) -> Timing {
+        let latest = self.timings.iter().rfind(|(from_us, _)| *from_us <= at_us);
+        latest.map_or(Timing::DEFAULT, |(_, timing)| *timing)
     }
 
-    /// Returns the parts of an interval that lie outside all gaps.
-    pub(crate) fn observed_parts(&self, span: Span) -> Vec<Span> {
-        let mut parts = Vec::new();
-        let mut from_us = span.from_us;
-        for gap in self.gaps.iter().filter(|gap| gap.overlaps(span)) {
-            parts.push(Span::new(from_us, gap.from_us));
-            from_us = gap.until_us;
+    /// Returns the length up to which an outage may go unnoticed, in microseconds. Samples and heartbeats leave shorter periods
+    /// without a sign of work even if the cluster is healthy.
+    pub fn resolution_us(&self, at_us: u64) -> u64 {
+        (5 * SAMPLES_EVERY_US).max(3 * self.timing(at_us).heartbeat_us)
+    }
+
+    /// Returns a sorted copy without the samples and operations before a time. Its cost does not grow with their number.
+    pub fn since(&self, from_us: u64) -> Record {
+        let mut recent = Record::new(self.setup.clone(), self.start_us);
+        for entry in &self.log {
+            recent.add(entry.clone());
         }
-        parts.push(Span::new(from_us, span.until_us));
-        parts.retain(|part| part.us() > 0);
-        parts
+        let samples = self.monitoring.samples.iter().rev();
+        recent.monitoring.samples.extend(
+            samples
+                .take_while(|sample| sample.at_us >= from_us)
+                .cloned(),
+        );
+        let operations = self.history.iter().rev();
+        let is_recent = |operation: &&Operation| {
+            operation
+                .end_us
+                .or(operation.gave_up_us)
+                .is_none_or(|at_us| at_us >= from_us)
+        };
+        recent
+            .history
+            .extend(operations.take_while(is_recent).cloned());
+        recent.end_us = self.end_us;
+        recent.sort();
+        recent
     }
 
     /// Returns whether a gap has held up the client of an operation. Its latency and its timeout then say nothing.
@@ -577,12 +609,6 @@ impl Record {
         before_end.find(|gap| !is_harmless(gap)).copied()
     }
 
-    /// Returns how long the most patient client of the run keeps trying one request.
-    pub(crate) fn request_timeout(&self) -> Duration {
-        let timeouts = self.loads.iter().map(Load::request_timeout);
-        timeouts.max().unwrap_or(REQUEST_TIMEOUT)
-    }
-
     /// Returns false only if the run follows a scenario that sends no client requests, and no person sent any.
     pub(crate) fn has_clients(&self) -> bool {
         let has_load = self
@@ -591,34 +617,6 @@ impl Record {
             .any(|command| matches!(command, Command::Load(_) | Command::Measure(_)));
         let has_requests = self.setup.requests().next().is_some();
         !self.history.is_empty() || self.setup.scenario.is_none() || has_load || has_requests
-    }
-
-    /// Returns a scenario with the [lines](Fact::Line) of the run, at their times. `None` if there are none.
-    pub fn repetition(&self) -> Option<Vec<String>> {
-        let mut given = self
-            .log
-            .iter()
-            .filter_map(|entry| match &entry.fact {
-                Fact::Line(line) => Some((entry.at_us, line)),
-                _ => None,
-            })
-            .peekable();
-        let (mut previous_us, _) = *given.peek()?;
-
-        let up = Command::Up {
-            servers: self.setup.initial_voters,
-            flags: self.setup.flags.clone(),
-        };
-        let mut lines = vec![up.to_string(), Command::Seed(self.setup.seed).to_string()];
-        for (at_us, line) in given {
-            let pause = Duration::from_millis(at_us.saturating_sub(previous_us) / 1000);
-            if !pause.is_zero() {
-                lines.push(Command::Wait(pause).to_string());
-            }
-            lines.push(line.clone());
-            previous_us = at_us;
-        }
-        Some(lines)
     }
 
     /// Converts a time on the clock of the run to microseconds since its start.
@@ -630,4 +628,9 @@ impl Record {
     pub fn seconds(&self, at_us: u64) -> f64 {
         seconds(self.since_start(at_us))
     }
+}
+
+/// Describes a gap, as a clause.
+pub fn describe_gap(gap: Span) -> String {
+    format!("the lab itself did not run for {}", duration(gap.us()))
 }

@@ -2,7 +2,8 @@
 
 mod clients;
 mod fired;
-mod gaps;
+pub mod gaps;
+mod requests;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -13,17 +14,13 @@ use raftlab_api::StatusDocument;
 use raftlab_common::Failure;
 use raftlab_common::suggest::unknown;
 use raftlab_core::ServerId;
-use raftlab_scenario::{Command, Proposal};
+use raftlab_scenario::Proposal;
 
 use self::clients::Clients;
 pub use self::clients::{Invocation, LoadListener, Tally};
 pub use self::fired::FaultCounts;
-pub use self::gaps::{PULSE_EVERY, describe_gap};
 use crate::monitoring::Sample;
 use crate::record::{Change, ChangeKind, Entry, Fact, Record, ServerFailure, Setup, Story};
-
-/// Interval between two samples of a server's status and metrics, in microseconds.
-pub const SAMPLES_EVERY_US: u64 = 200_000;
 
 /// The clock of a run, in microseconds.
 pub type Clock = Box<dyn Fn() -> u64 + Send + Sync>;
@@ -183,17 +180,6 @@ impl Recording {
             },
             crashed: None,
         }));
-    }
-
-    /// Records a `command` that a person or a story gives, unless it only waits or ends the run.
-    pub fn add_line(&self, command: &Command) {
-        let line = match command {
-            Command::Up { .. } | Command::Down | Command::Wait(_) | Command::Expect(_) => return,
-            // A fault that is refused does not end this run, so it must not end a repetition.
-            Command::Fault(fault) => Command::Try(fault.clone()).to_string(),
-            command => command.to_string(),
-        };
-        self.add(Fact::Line(line));
     }
 
     /// Records that a person has ended the story, if one is being told.

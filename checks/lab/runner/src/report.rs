@@ -3,51 +3,26 @@
 //!
 //! | file | subject |
 //! |---|---|
-//! | `replay.rs` | replays the journals, and checks the clients' history |
-//! | `observed.rs`, `observed/` | the same for another system, whose servers write no journals |
-//! | `analysis.rs` | derived figures: memory, clients, leaders |
-//! | `phases.rs` | the phases of a scenario, with the requests of the load in each |
-//! | `conditions.rs` | which servers can work together at each moment, and which faults prevent it |
-//! | `outages.rs`, `causes.rs` | the periods without a working leader, and the faults behind them |
-//! | `failovers.rs`, `configurations.rs` | changes of leader, each with its cause; the configurations of the cluster |
-//! | `followed.rs` | consequences of each fault, and results of the run |
-//! | `verdict.rs`, `checks.rs`, `counters.rs` | the verdict, and the checks behind it |
-//! | `by_hand.rs` | the checks and the closing summary of a run that a person has controlled or watched |
-//! | `expected_failures.rs` | failures of servers, and the injected faults that explain them |
+//! | `closing.rs`, `repetition.rs` | the summary of a run that a person has controlled, and a scenario that repeats it |
 //! | `events.rs` | the list of events: faults, requests, and the steps of the servers |
 //! | `page.rs`, `charts.rs` | the page, which shows that list |
 //! | `live.rs`, `news.rs` | the same list piece by piece, while real servers are running, and its main events in a few words |
 //! | `text.rs` | the report as text |
 
-pub mod analysis;
-mod by_hand;
-pub mod causes;
 mod charts;
-mod checks;
-mod conditions;
-pub mod configurations;
-mod counters;
+mod closing;
 mod events;
-mod expected_failures;
-pub mod failovers;
-mod followed;
 pub mod live;
 mod news;
-mod observed;
-pub mod outages;
 mod page;
-pub mod phases;
-pub mod replay;
+mod repetition;
 pub mod text;
-mod verdict;
 
-use raftlab_judge::history::HistoryReport;
+use raftlab_judge::clients::HistoryReport;
 use raftlab_judge::journals::Options;
 use serde_json::json;
 
-pub use self::analysis::Analysis;
-pub use self::replay::Replay;
-pub use self::verdict::{Check, CheckResult, RunVerdict};
+use crate::judge::{Analysis, Replay, RunVerdict, replay};
 use crate::record::{Journals, Record};
 
 /// Schema of `report.json`.
@@ -121,8 +96,7 @@ impl Report {
             "start_us": record.start_us,
             "end_us": record.end_us,
             "outages": analysis.outages,
-            "election_timeout_us": analysis.election_timeout_us,
-            "servers": analysis.servers,
+            "election_timeout_us": record.timing(record.start_us).election_us,
             "failovers": analysis.failovers,
             "clients": analysis.clients,
             "loads": record.loads,

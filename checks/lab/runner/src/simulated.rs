@@ -5,25 +5,23 @@
 
 mod advance;
 mod clients;
-pub mod host_bugs;
+mod host_bugs;
 mod inject;
 mod journals;
-pub mod spec;
 mod workers;
 
 use std::any::Any;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures_util::FutureExt;
 use parking_lot::{Mutex, MutexGuard};
 use raftlab_api::{Consistency, StatusDocument};
 use raftlab_common::panics::{catch_panic, located_panic_message, panic_message};
-use raftlab_core::{Change, ServerId, Span, Time};
-use raftlab_judge::journals::Recorder;
+use raftlab_core::{ServerId, Span, Time};
 use raftlab_workload::load::STOP_TIMEOUT;
 use raftlab_workload::operation::Outcome;
 
@@ -35,7 +33,9 @@ use raftlab_sim::server::SimulatedServer;
 use raftlab_sim::{ClientId, ClientRequest, ClientResponse, JoinMode, Moment, Simulation};
 
 use self::advance::Inner;
+pub use self::advance::Limits;
 use self::clients::RunningLoad;
+use self::inject::change_request;
 pub use self::journals::Inputs;
 
 use crate::backend::{
@@ -46,9 +46,7 @@ use crate::cluster::Cluster;
 use crate::play::play;
 use crate::record::{Fact, Journals, Run, ServerFailure, Setup};
 use crate::recording::{Listener, Recording};
-
-/// Name of this backend.
-pub const NAME: &str = "sim";
+use crate::spec;
 
 /// Timeout of a membership change whose outcome is recorded or awaited.
 const CHANGE_TIMEOUT: Span = Span(2_000_000);
@@ -58,15 +56,6 @@ const CHANGE_TIMEOUT: Span = Span(2_000_000);
 pub struct Simulated {
     run: Arc<Recording>,
     inner: Mutex<Inner>,
-}
-
-/// Limits of a simulation whose scenario may be hostile.
-#[derive(Clone, Debug)]
-pub struct Limits {
-    /// Maximum [work](Simulation::work) of the simulator, and maximum [size](Recorder::size) of the journals.
-    pub steps_max: u64,
-    /// Flag that stops the simulation when another thread sets it.
-    pub cancel: Arc<AtomicBool>,
 }
 
 /// Plays the scenario of a run in the simulator, from its first line to its end.
@@ -80,8 +69,8 @@ pub fn simulate(setup: Setup) -> Result<Run, Failure> {
         steps_max: u64::MAX,
         cancel: Arc::default(),
     };
-    let inputs = Inputs::Memory(Recorder::default());
-    play_through(&cluster_with(setup, Box::new(|_| {}), no_limits, inputs)?)
+    let inputs = Inputs::default();
+    play_through(&cluster(setup, Box::new(|_| {}), no_limits, inputs)?)
 }
 
 /// Plays the scenario of a simulated [`cluster()`], and ends its run. Whoever cancels it records a [`Fact::Limit`] first.
@@ -139,7 +128,7 @@ fn abort(cluster: &Cluster, reason: Fact) -> Result<Run, Failure> {
     cluster.finish()
 }
 
-/// Creates a simulated cluster whose servers are not running yet.
+/// Creates a simulated cluster whose servers are not running yet. If the run is recorded, its journals go to `inputs`.
 ///
 /// The cluster's async methods finish without waiting, so they need no async runtime. There is one exception: after the
 /// run has reached one of the `limits`, time stands still, and a [sleep](Backend::sleep) never ends.
@@ -147,16 +136,7 @@ fn abort(cluster: &Cluster, reason: Fact) -> Result<Run, Failure> {
 /// # Errors
 ///
 /// If the flags of the servers are invalid.
-pub fn cluster(setup: Setup, listener: Listener, limits: Limits) -> Result<Cluster, Failure> {
-    cluster_with(setup, listener, limits, Inputs::Memory(Recorder::default()))
-}
-
-/// Does the same as [`cluster()`]. If the run is recorded, its journals go to `inputs`.
-///
-/// # Errors
-///
-/// If the flags of the servers are invalid.
-pub fn cluster_with(
+pub fn cluster(
     setup: Setup,
     listener: Listener,
     limits: Limits,
@@ -238,17 +218,6 @@ fn send_from_new_client(simulation: &mut Simulation, request: &Request) -> Clien
             simulation.request_with_timeout(client, change_request(*proposal), CHANGE_TIMEOUT);
             client
         }
-    }
-}
-
-fn change_request(proposal: Proposal) -> ClientRequest {
-    match proposal {
-        Proposal::Add(server) => ClientRequest::Change(Change::AddLearner(server)),
-        Proposal::Promote(server) => ClientRequest::Change(Change::Promote(server)),
-        Proposal::Demote(server) => ClientRequest::Change(Change::Demote(server)),
-        Proposal::Remove(server) => ClientRequest::Change(Change::Remove(server)),
-        Proposal::ForceRemove(server) => ClientRequest::ForceRemoval(server),
-        Proposal::MoveLeader(server) => ClientRequest::Transfer(server),
     }
 }
 

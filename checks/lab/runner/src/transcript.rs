@@ -8,10 +8,9 @@ use raftlab_common::format::duration;
 use raftlab_core::ServerId;
 use raftlab_scenario::{Command, Expected, ExpectedOutcome, Time};
 
+use crate::judge::configurations::Members;
 use crate::monitoring::Second;
-use crate::record::{Checked, Entry, Fact, Record};
-use crate::recording::describe_gap;
-use crate::report::configurations::Members;
+use crate::record::{Checked, Entry, Fact, Record, describe_gap};
 
 /// Column at which the text of a line starts.
 pub const INDENT: usize = 21;

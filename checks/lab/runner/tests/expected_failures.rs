@@ -2,8 +2,8 @@
 
 use raftlab_core::ServerId;
 use raftlab_judge::journals::{self, FindingKind, ReplayFinding};
+use raftlab_runner::judge::{Check, Replay, replay};
 use raftlab_runner::record::Change;
-use raftlab_runner::report::{Check, Replay, replay};
 use raftlab_runner::{Journals, Report, Run, Verdict};
 use raftlab_scenario::{Command, DataFault, Fault};
 use raftlab_workload::operation::Action;

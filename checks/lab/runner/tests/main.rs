@@ -16,10 +16,10 @@ mod parts;
 mod promotion;
 mod properties;
 mod report;
-mod samples;
 mod scene;
 mod slow_disks;
 mod small_faults;
+mod truth;
 mod verdicts;
 mod view;
 

@@ -2,10 +2,10 @@
 
 use raftlab_api::event::EventKind;
 use raftlab_api::role::Role;
+use raftlab_runner::judge::Check;
 use raftlab_runner::monitoring::PeerSample;
 use raftlab_runner::monitoring::Sample;
 use raftlab_runner::record::disk_log::DiskWrite;
-use raftlab_runner::report::Check;
 use raftlab_runner::{Journals, Report, Verdict};
 use raftlab_viewer::stream::{EntryKind, Kind};
 
@@ -59,6 +59,7 @@ fn report(writes: &[&[DiskWrite]]) -> Report {
         applied: Some(term),
         voters: Some(record.server_names()),
         peers: Some(vec![PeerSample {
+            heard_ms_ago: None,
             server: "n1".into(),
             lag: 0,
         }]),

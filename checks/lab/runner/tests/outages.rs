@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use raftlab_common::random::Rng;
-use raftlab_runner::report::outages::Outage;
+use raftlab_runner::judge::Outage;
 use raftlab_runner::{Record, Report, Verdict};
 use raftlab_workload::operation::Operation;
 
@@ -158,7 +158,10 @@ fn an_outage_that_no_fault_explains_has_no_cause() {
     let lines = "up 3 --without rejection-goes-back; move-leader n1; load 1 clients reads 0:1 rate 20; \
                  isolate n2; wait 300ms; heal; kill n3; skew n1 101%; wait 6s";
     let headline = report(lines).verdict.headline;
-    assert!(headline.contains("its cause is not known"), "{headline}");
+    assert!(
+        headline.contains("no injected fault accounts for that"),
+        "{headline}"
+    );
 }
 
 #[test]
@@ -178,23 +181,12 @@ fn the_wait_for_a_success_is_measured_between_requests() {
 }
 
 #[test]
-fn a_slow_disk_that_causes_no_outage_is_named_with_the_latency() {
-    let lines = "up 3 --disk-io inline; move-leader n1; load 4 clients rate 100; wait 1s; \
-                 link n1 n3 delay 1ms; slow-disk n1 150ms; wait 5s";
-    let headline = report(lines).verdict.headline;
-    assert!(
-        headline.contains("After `slow-disk n1 150ms`, the median latency is"),
-        "{headline}"
-    );
-}
-
-#[test]
 fn harm_that_is_no_outage_is_named_with_its_fault() {
     let stranded = "up 3; move-leader n1; stop n2; isolate n2; start n2; wait 3s";
     let headline = report(stranded).verdict.headline;
     assert_eq!(
         headline.split(". ").next(),
-        Some("After `isolate n2`, the cluster works without n2")
+        Some("The cluster works without n2")
     );
 
     let undeclared = built_in("bypassed").replace("violates", "# violates");
@@ -227,7 +219,7 @@ fn a_lossy_link_beside_the_real_cause_is_not_blamed() {
                 .iter()
                 .find(|outage| outage.is_notable(&record));
             let told = [
-                outage.unwrap().why(&record),
+                outage.unwrap().why.clone(),
                 analysis.failovers.last().unwrap().cause.clone(),
             ];
             assert!(
@@ -257,7 +249,7 @@ fn lossy_links_of_a_leader_are_blamed_for_its_outages_and_its_end_alike() {
             .outages
             .iter()
             .filter(|outage| outage.is_notable(&record));
-        told.extend(outages.map(|outage| outage.why(&record)));
+        told.extend(outages.map(|outage| outage.why.clone()));
         assert!(
             !told.is_empty() && told.iter().all(|cause| cause.contains("drop")),
             "{lines}: {told:#?}"
@@ -266,31 +258,35 @@ fn lossy_links_of_a_leader_are_blamed_for_its_outages_and_its_end_alike() {
 }
 
 #[test]
-fn a_healthy_majority_that_is_not_used_is_named_with_what_holds_it_back() {
-    let lines = "up 3; move-leader n3; load 2 clients reads 0:1 rate 20 values 2KB; wait 1s; \
-                 link n1 n3 mtu 600; link n2 n3 mtu 600; wait 20s";
-    let headline = report(lines).verdict.headline;
-    assert!(
-        headline.contains("n1 and n2 are a healthy majority, but n3 stays leader")
-            && !headline.contains("took away"),
-        "{headline}"
-    );
-}
-
-#[test]
-fn a_majority_whose_servers_fail_in_turn_is_not_called_healthy() {
-    let turns = "stall-disk n1; wait 1s; heal; stall-disk n2; wait 1s; heal; stall-disk n3; wait 1s; heal; ";
-    // Without this rule, the followers never get the entries that they have missed, so the outage lasts.
-    let lines = format!(
-        "up 3 --without rejection-goes-back; move-leader n1; load 1 clients reads 0:1 rate 20; \
-         isolate n2; isolate n3; wait 300ms; heal; {}",
-        turns.repeat(4)
-    );
-    let headline = report(&lines).verdict.headline;
-    assert!(
-        headline.contains("outage of 1") && !headline.contains("healthy"),
-        "{headline}"
-    );
+fn the_cause_of_an_outage_is_what_has_blocked_the_cluster() {
+    for (lines, why) in [
+        (
+            "link n1 n2 delay 200ms; link n2 n3 delay 200ms; propose move-leader n2; wait 300ms; kill n2; wait 5s",
+            "`kill n2` made a transfer of leadership fail",
+        ),
+        (
+            "slow-disk n2 3s; propose move-leader n2; wait 8s",
+            "`slow-disk n2 3s` made a transfer of leadership fail",
+        ),
+        (
+            "jump n2 -12s; jump n3 -12s; kill n1; wait 15s",
+            "`jump n2 -12s`, `jump n3 -12s` and `kill n1` left no majority that works in time",
+        ),
+        (
+            "stop-load; load 2 clients reads 0:1 rate 20 values 2KB; link n1 n2 mtu 600; link n1 n3 mtu 600; wait 20s",
+            "`link n1 n2 mtu 600` and `link n1 n3 mtu 600` stalled the leader",
+        ),
+    ] {
+        let analysis = report(&format!(
+            "up 3; move-leader n1; load 2 clients rate 50; wait 1s; {lines}"
+        ))
+        .analysis;
+        let longest = analysis
+            .outages
+            .iter()
+            .max_by_key(|outage| outage.span.us());
+        assert_eq!(longest.unwrap().why, why);
+    }
 }
 
 #[test]
@@ -356,22 +352,6 @@ fn a_commit_that_only_clients_show_ends_an_outage() {
 }
 
 #[test]
-fn a_healthy_majority_is_named_if_a_slow_leader_causes_one_short_outage_after_another() {
-    for seed in 1..=5 {
-        let lines = writes_under("slow-disk n1 2500ms", "5s", seed);
-        let Report {
-            record, analysis, ..
-        } = report(&lines);
-        let outages = analysis.outages.iter();
-        let told: Vec<_> = outages.map(|outage| outage.why(&record)).collect();
-        let naming = told
-            .iter()
-            .filter(|why| why.contains("n2 and n3 are a healthy majority, but n1 stays leader"));
-        assert_eq!(naming.count(), 1, "{lines}: {told:#?}");
-    }
-}
-
-#[test]
 fn what_a_former_leader_learns_later_does_not_split_an_outage() {
     let lines = "up 3; move-leader n1; load 2 clients reads 0:1 rate 20 values 2KB; wait 1s; \
                  link n1 n2 mtu 600; link n1 n3 mtu 600; wait 5s; kill n1; wait 4s; heal; start n1; wait 2s";
@@ -386,19 +366,23 @@ fn what_a_former_leader_learns_later_does_not_split_an_outage() {
 }
 
 #[test]
-fn paused_and_stalled_servers_count_for_no_quorum() {
+fn only_servers_that_are_seen_to_take_part_count_for_a_quorum() {
     for (faults, tolerates) in [
         ("wait 1s", Some(2)),
-        ("stall-disk n2", Some(1)),
+        ("stall-disk n2", Some(2)),
+        ("stall-disk n2; put x 1", Some(1)),
         ("pause n2 5s; kill n3", Some(0)),
-        ("partition n1,n2,n3 | n4,n5; stall-disk n2", None),
-        // Only n3 reaches both sides, so the cluster cannot do without it.
-        ("partition n1,n2 | n4,n5", Some(0)),
-        ("partition n1 | n2,n3,n4 one-way; kill n4; kill n5", None),
+        (
+            "partition n1,n2,n3 | n4,n5; slow-disk n2 2500ms; put x 1",
+            None,
+        ),
+        ("partition n2,n3 | n1 one-way", Some(0)),
     ] {
-        let stream = report(&format!("up 5; {faults}; wait 1s")).stream();
-        let at_us = stream.events.last().unwrap().at - 500_000;
-        let quorum = stream.quorums.iter().rfind(|quorum| quorum.from <= at_us);
-        assert_eq!(quorum.unwrap().tolerates, tolerates, "{faults}");
+        let stream = report(&format!("up 5; move-leader n1; wait 1s; {faults}; wait 2s")).stream();
+        assert_eq!(
+            stream.quorums.last().unwrap().tolerates,
+            tolerates,
+            "{faults}"
+        );
     }
 }

@@ -1,9 +1,8 @@
-//! Small calculations: flags of restarted servers, percentiles, slopes, and the overlap of majorities.
+//! Small calculations: flags of restarted servers, percentiles, and the overlap of majorities.
 
 use raftlab_runner::cluster::replace_flags;
+use raftlab_runner::judge::configurations::Members;
 use raftlab_runner::recording::Tally;
-use raftlab_runner::report::analysis::{slope, total};
-use raftlab_runner::report::configurations::Members;
 use raftlab_workload::operation::{Action, Operation, Outcome};
 
 #[test]
@@ -44,26 +43,6 @@ fn a_second_has_median_and_99th_percentile() {
     let second = tally.second(0);
     assert_eq!((second.done, second.p50_us, second.p99_us), (100, 51, 100));
     assert_eq!(Tally::default().second(0).p99_us, 0);
-}
-
-#[test]
-fn the_slope_of_a_line_is_calculated() {
-    let line: Vec<(f64, f64)> = (0..20)
-        .map(|x| (f64::from(x), 7.0 + 3.0 * f64::from(x)))
-        .collect();
-    let found = slope(&line).unwrap();
-    assert!((found - 3.0).abs() < 1e-9, "{found}");
-    assert_eq!(slope(&line[..9]), None);
-    assert_eq!(
-        slope(&[(1.0, 2.0); 12]),
-        None,
-        "a vertical line has no slope"
-    );
-}
-
-#[test]
-fn a_counter_is_summed_over_restarts() {
-    assert!((total([1.0, 3.0, 0.5, 2.0].into_iter()) - 5.0).abs() < 1e-9);
 }
 
 fn members(names: &[usize]) -> Members {

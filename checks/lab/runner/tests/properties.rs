@@ -2,7 +2,7 @@
 //! can fail.
 
 use raftlab_judge::journals::{self, When};
-use raftlab_runner::report::replay;
+use raftlab_runner::judge::replay;
 use raftlab_runner::{Journals, Run, Setup, Verdict, simulate};
 use raftlab_scenario::Scenario;
 use raftlab_testing::{Share, long_test};

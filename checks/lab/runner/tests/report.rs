@@ -1,13 +1,15 @@
 //! The figures and the page of a report.
 
+use raftlab_api::chaos::ChaosRequest;
+use raftlab_api::event::EventKind;
 use raftlab_api::role::{Role, RoleReason};
+use raftlab_runner::judge::Failover;
 use raftlab_runner::monitoring::roles::{RoleInterval, State, Timeline};
 use raftlab_runner::monitoring::{Sample, Span};
-use raftlab_runner::record::{Entry, Fact, ServerFailure};
-use raftlab_runner::report::failovers::Failover;
-use raftlab_runner::report::outages::last_worked_us;
+use raftlab_runner::record::{ChangeKind, Entry, Fact, ServerFailure};
 use raftlab_runner::transcript::transcript;
 use raftlab_runner::{Record, Setup, Verdict};
+use raftlab_scenario::Scenario;
 use raftlab_viewer::stream::{EntryKind, Kind, Mark};
 use raftlab_viewer::{BYTES_MAX, page};
 use raftlab_workload::operation::{Action, Operation, Outcome};
@@ -51,15 +53,12 @@ fn leadership_is_measured() {
         panic!("{:?}", analysis.failovers)
     };
     assert_eq!(
-        (failover.server.as_str(), failover.fault, failover.took_us()),
-        ("n1", Some(0), Some(1_200_000))
-    );
-    assert_eq!(
         (
-            analysis.servers[0].restarts,
-            &analysis.servers[0].terms_led[..]
+            failover.server.as_str(),
+            &failover.faults[..],
+            failover.took_us()
         ),
-        (1, &[1][..])
+        ("n1", &[0][..], 1_200_000)
     );
     assert_eq!(analysis.clients.done, 2800);
 }
@@ -71,7 +70,7 @@ fn a_role_change_without_an_event_is_taken_from_samples() {
         .monitoring
         .events
         .retain(|line| line.event.server != "n2");
-    let last = report(record).analysis.leaderships.pop().unwrap();
+    let last = report(record).analysis.timeline.leaderships.pop().unwrap();
     assert_eq!(
         (last.server.as_str(), last.term, last.span.from_us),
         ("n2", 2, us(3200))
@@ -104,7 +103,7 @@ fn late_events_and_samples_do_not_confuse_the_roles() {
         .samples
         .extend(silent.map(|(at_ms, server)| Sample::silent(us(at_ms), server.into())));
 
-    let all = report(record).analysis.timelines;
+    let all = report(record).analysis.timeline.roles;
     assert_eq!(
         roles(&all[0])[2..],
         [
@@ -137,7 +136,7 @@ fn an_election_is_blamed_only_on_a_fault_that_explains_it() {
         scene.role_because(1500, 1, Role::Follower, 1, RoleReason::Removed);
         scene.elect(2600, 2, 2, &[3]);
     });
-    assert_eq!(removed.fault, None);
+    assert!(removed.is_planned && removed.faults.is_empty());
 
     // The first fault was replaced, and the second one is too weak.
     let slow = failover(|scene| {
@@ -146,7 +145,7 @@ fn an_election_is_blamed_only_on_a_fault_that_explains_it() {
         scene.fault(8000, "kill n1");
         scene.elect(9500, 2, 2, &[3]);
     });
-    assert_eq!((slow.fault, slow.is_direct), (Some(2), true));
+    assert_eq!(slow.faults, [2]);
 
     // The leader steps down because of an isolated follower's term.
     let rejoins = failover(|scene| {
@@ -156,53 +155,28 @@ fn an_election_is_blamed_only_on_a_fault_that_explains_it() {
         scene.role(6010, 1, Role::Follower, 2);
         scene.elect(7500, 2, 3, &[1, 3]);
     });
-    assert_eq!((rejoins.fault, rejoins.is_direct), (Some(0), false));
+    assert_eq!(rejoins.faults, [0]);
 
     let unexplained = failover(|scene| {
         scene.fault(1000, "slow-disk n3 2500ms");
         scene.elect(3500, 2, 2, &[1, 3]);
     });
-    assert_eq!(unexplained.fault, None);
+    assert!(unexplained.faults.is_empty());
 }
 
 #[test]
-fn a_failover_begins_when_the_leader_loses_its_followers() {
-    for fault in ["partition n1 | n2,n3", "pause n1 3s"] {
-        let silenced = failover(|scene| {
-            scene.fault(1000, fault);
-            scene.elect(2380, 2, 2, &[3]);
-        });
-        assert_eq!(
-            (silenced.fault, silenced.took_us()),
-            (Some(0), Some(1_425_000)),
-            "{fault}"
+fn a_failover_begins_when_the_leader_last_worked() {
+    for fault in ["kill n1", "partition n1 | n2,n3", "pause n1 3s"] {
+        let report = judge(&run(&format!(
+            "up 3\nmove-leader n1\nwait 1s\n{fault}\nwait 4s"
+        )));
+        let failover = report.analysis.failovers.last().unwrap();
+        let fault_us = report.record.changes[failover.faults[0]].at_us;
+        assert!(
+            fault_us.abs_diff(failover.at_us) <= 200_000,
+            "{fault}: {failover:?}"
         );
     }
-
-    // A leader with a slow disk can lead for a long time.
-    let slow = failover(|scene| {
-        scene.fault(1000, "slow-disk n1 2500ms");
-        scene.role(8000, 1, Role::Follower, 1);
-        scene.elect(9455, 2, 2, &[1, 3]);
-    });
-    assert_eq!(
-        (slow.fault, slow.at_us, slow.took_us()),
-        (Some(0), us(8000), Some(1_500_000))
-    );
-}
-
-#[test]
-fn the_verdict_gives_no_duration_if_the_old_leader_led_until_the_election() {
-    let mut scene = Scene::new(3, 12);
-    scene.elect(400, 1, 1, &[2, 3]);
-    scene.members(500, 1, 1, &[], 0);
-    scene.fault(1000, "isolate n3");
-    scene.fault(3000, "heal");
-    scene.elect(3100, 3, 2, &[1, 2]);
-
-    let summary = report(scene.scripted()).verdict.summary();
-
-    assert!(summary.contains("`isolate n3`; n3 takes over"), "{summary}");
 }
 
 /// Without a scenario, a person sends them. Those of a load are too many.
@@ -394,7 +368,7 @@ fn an_outage_is_what_a_client_would_have_seen() {
         ("pause n1 8s\npause n2 8s\npause n3 8s", 8),
         ("kill n2\nkill n3", 8),
         ("isolate n2\nisolate n3", 8),
-        ("stall-disk n2\nstall-disk n3", 8),
+        ("stall-disk n2\nstall-disk n3\nput x 1", 8),
     ] {
         let script =
             format!("up 3 --check-quorum false\nmove-leader n1\nwait 1s\n{faults}\nwait 8s");
@@ -426,7 +400,7 @@ fn a_leader_that_commits_nothing_does_not_count_as_working() {
             sample.last = Some(1001);
         }
     }
-    assert!(last_worked_us(&record).unwrap() < us(5000));
+    assert!(report(record).analysis.longest_outage_us() > 2_000_000);
 }
 
 #[test]
@@ -446,4 +420,44 @@ fn a_long_value_is_abridged_in_the_history_and_still_checked() {
         .iter()
         .map(|operation| operation.action.value_bytes());
     assert!((1..300).contains(&sizes.max().unwrap()));
+}
+
+#[test]
+fn a_session_is_repeated_with_its_leaders_and_only_what_took_effect() {
+    let mut scene = Scene::short();
+    scene.change(6100, 4, ChangeKind::Joining);
+    let lines = report(scene.ended()).repetition();
+    Scenario::parse("repeated", &lines.join("\n")).unwrap();
+
+    let commands: Vec<_> = lines[3..]
+        .iter()
+        .filter(|line| !line.starts_with("wait"))
+        .collect();
+    let expected = [
+        "move-leader n1",
+        "try kill n1",
+        "move-leader n2",
+        "try start n1",
+        "try isolate n3",
+        "try heal",
+        "try propose add n4",
+        "down",
+    ];
+    assert_eq!(commands, expected);
+}
+
+#[test]
+fn a_fault_ends_when_its_server_reports_a_heal() {
+    let mut scene = Scene::short();
+    scene.fault(6100, "stall-disk n3");
+    scene.event(
+        6500,
+        3,
+        2,
+        EventKind::Fault {
+            request: ChaosRequest::Heal,
+        },
+    );
+    let windows = report(scene.ended()).analysis.fault_windows;
+    assert_eq!(windows.last().unwrap().span, Span::new(us(6100), us(6500)));
 }

@@ -6,10 +6,10 @@ use raftlab_api::chaos::FaultCount;
 use raftlab_api::event::{Event, EventKind};
 use raftlab_api::role::{Role, RoleReason};
 use raftlab_core::{Membership, ServerId, Voters};
-use raftlab_judge::history::HistoryReport;
+use raftlab_judge::clients::HistoryReport;
+use raftlab_runner::judge::{Check, Replay};
 use raftlab_runner::monitoring::{EventLine, Sample, Second, Span};
 use raftlab_runner::record::{Change, ChangeKind, Entry, Fact, ServerFailure};
-use raftlab_runner::report::{Check, Replay};
 use raftlab_runner::{Record, Report, Setup, Verdict};
 use raftlab_scenario::{Command, Fault, Scenario};
 
@@ -195,11 +195,11 @@ impl Scene {
         // A server keeps its term over a restart, but not its role.
         let mut events = self.record.monitoring.events.iter();
         let role_change = events.rfind(|line| {
-            line.event.server == server && line.at_us <= now_us && line.role().is_some()
+            line.event.server == server && line.at_us <= now_us && line.event.role().is_some()
         });
         let term = role_change.map_or(0, |line| line.event.term);
         let role = match role_change {
-            Some(line) if line.at_us >= started_us => line.role().unwrap(),
+            Some(line) if line.at_us >= started_us => line.event.role().unwrap(),
             _ => Role::Follower,
         };
         sample(at_ms, server, role, term, (now_us - started_us) / 1000)

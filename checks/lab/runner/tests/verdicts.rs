@@ -3,10 +3,10 @@
 use raftlab_api::event::EventKind;
 use raftlab_api::role::Role;
 use raftlab_common::Failure;
-use raftlab_judge::history::HistoryReport;
+use raftlab_judge::clients::HistoryReport;
+use raftlab_runner::judge::Check;
 use raftlab_runner::monitoring::{PeerSample, Sample};
 use raftlab_runner::record::{ChangeKind, ServerFailure, Story};
-use raftlab_runner::report::Check;
 use raftlab_runner::{Record, Report, Verdict};
 use raftlab_workload::operation::{Action, Operation, Outcome};
 
@@ -151,6 +151,7 @@ fn another_system_must_not_restart_below_a_term_in_which_it_has_replicated() {
             record.setup.system = Some("etcd".into());
             record.monitoring.events.clear();
             let peers = vec![PeerSample {
+                heard_ms_ago: None,
                 server: "n2".into(),
                 lag: 5 - acknowledged,
             }];

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use clap::Args;
 use raftlab_common::os::quoted;
 use raftlab_common::{Failure, exit};
-use raftlab_runner::simulated::spec::WITHOUT;
+use raftlab_runner::spec::WITHOUT;
 use raftlab_runner::{Setup, Verdict};
 use raftlab_scenario::{Command, Scenario};
 use raftlab_terminal::console::{Console, fit, wrap_words};

@@ -9,7 +9,7 @@ use raftlab_common::{Failure, os};
 use raftlab_core::ReadMode;
 use raftlab_runner::record::Entry;
 use raftlab_runner::recording::Listener;
-use raftlab_runner::simulated::spec;
+use raftlab_runner::spec;
 use raftlab_runner::transcript::{INDENT, Narrator};
 use raftlab_runner::{Report, Setup, Verdict};
 use raftlab_scenario::Scenario;

@@ -14,9 +14,7 @@ use raftlab_common::{Failure, exit};
 use raftlab_runner::cluster::Cluster;
 use raftlab_runner::play::{act, expect};
 use raftlab_runner::record::{Fact, Story};
-use raftlab_runner::report::Analysis;
 use raftlab_runner::report::live::LiveStory;
-use raftlab_runner::report::outages::last_worked_us;
 use raftlab_scenario::Command;
 use raftlab_scenario::lesson::Line;
 
@@ -85,26 +83,16 @@ impl Show {
         self.captions.lock().push((at_us, caption.into()));
     }
 
-    /// Describes the present outage, if a leader last worked longer ago than an election takes.
-    /// Frozen servers take no steps, so the picture alone would look healthy.
-    fn outage(&self) -> Option<String> {
-        let cluster = self.cluster();
-        let election_takes = 3 * cluster.election_timeout();
-        let worked_us = last_worked_us(&cluster.run.record())?;
-        let gap_ended_us = cluster.run.gap_since(worked_us).map(|gap| gap.until_us);
-        let silence = cluster.run.since(gap_ended_us.unwrap_or(worked_us));
-        if silence <= election_takes {
-            return None;
-        }
-
-        // The servers go on recording, so the analysis works on a copy.
-        let mut record = cluster.run.record().clone();
-        record.sort();
-        let why = Analysis::of(&record).final_outage(&record)?.why(&record);
-        let seconds = silence.as_secs();
-        Some(format!(
-            "For {seconds} s, no leader has been able to confirm a write: {why}."
-        ))
+    /// Returns the time from which the cluster is the person's, in microseconds since the start of the run. `None` while a
+    /// story is being told.
+    fn users_turn_from(&self) -> Option<u64> {
+        let record = self.cluster().run.record();
+        let told = record
+            .log
+            .iter()
+            .rfind(|entry| entry.fact == Fact::Story(Story::Told));
+        let from_us = told.map_or(0, |entry| record.since_start(entry.at_us));
+        (record.story != Some(Story::Begun)).then_some(from_us)
     }
 
     /// Returns whether a page has shown the cluster. It may have gone on to the course, which this process serves.
@@ -181,7 +169,6 @@ impl Show {
             return Ok(());
         };
         let cluster = &self.context.cluster;
-        cluster.run.add_line(command);
         let work = async {
             match command {
                 Command::Up { .. } | Command::Down => Ok(()),

@@ -13,9 +13,9 @@ use futures_util::future::LocalBoxFuture;
 use raftlab_common::{Failure, exit, os};
 use raftlab_runner::play::play;
 use raftlab_runner::record::{Entry, Fact, Story};
-use raftlab_runner::recording::{Listener, PULSE_EVERY, Recording, SAMPLES_EVERY_US};
-use raftlab_runner::report::outages::last_worked_us;
-use raftlab_runner::simulated::{Inputs, Limits, cluster_with, play_through};
+use raftlab_runner::recording::gaps::PULSE_EVERY;
+use raftlab_runner::recording::{Listener, Recording};
+use raftlab_runner::simulated::{Inputs, Limits, cluster, play_through};
 use raftlab_runner::{Report, Run, Setup};
 use raftlab_terminal::written;
 use tokio::runtime::Builder;
@@ -68,7 +68,7 @@ pub fn simulate(dir: &Path, setup: Setup, listener: Listener) -> Result<Report, 
         cancel: Arc::clone(&cancel),
     };
     let inputs = Inputs::files(&dir.join(directory::JOURNALS));
-    let cluster = cluster_with(setup, saving(&file, listener), limits, inputs)?;
+    let cluster = cluster(setup, saving(&file, listener), limits, inputs)?;
 
     let recording = &cluster.run;
     let run = std::thread::scope(|scope| {
@@ -214,21 +214,7 @@ async fn operate(
             message,
         }));
     }
-    // A person can end the run right after an election. Let monitoring see the new leader, or the run would seem to end
-    // in an outage.
-    if !has_scenario {
-        await_recent_evidence(&cluster.run).await;
-    }
     finished.unwrap_or(Ok(()))
-}
-
-/// Gives the samples time to show a leader that has only just begun to work. Otherwise the run would seem to end in an outage.
-async fn await_recent_evidence(run: &Recording) {
-    let two_samples = Duration::from_micros(2 * SAMPLES_EVERY_US);
-    let worked_us = last_worked_us(&run.record());
-    if worked_us.is_none_or(|at_us| run.since(at_us) > two_samples) {
-        tokio::time::sleep(two_samples).await;
-    }
 }
 
 /// Returns a listener that also appends each entry to the file.

@@ -14,7 +14,7 @@ use std::collections::BTreeSet;
 
 use raftlab_common::panics::{catch_panic, located_panic_message};
 use raftlab_common::shrink::shrink;
-use raftlab_runner::report::Check;
+use raftlab_runner::judge::Check;
 use raftlab_sim::Violation;
 use raftlab_sim::single_replica::{Event, SingleReplica, SingleReplicaSettings};
 

@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use raftlab_judge::history::HistoryReport;
+use raftlab_judge::clients::HistoryReport;
 use raftlab_judge::journals::{self, Options, brief};
+use raftlab_runner::judge::{Check, CheckResult, Replay, replay};
 use raftlab_runner::record::{Samples, ServerFailure};
-use raftlab_runner::report::{Check, CheckResult, Replay, replay};
 use raftlab_runner::{Journals, Record, Report, Run, Setup, Verdict, simulate};
 use raftlab_scenario::plan::{LIVENESS, Plan};
 

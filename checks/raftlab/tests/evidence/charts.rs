@@ -99,7 +99,7 @@ fn disk_chart(report: &Report) -> String {
 
     let mut timeout = Line::default();
     for change in &record.changes {
-        let timeout_us = record.election_timeout_us(change.at_us);
+        let timeout_us = record.timing(change.at_us).election_us;
         timeout.add(record.seconds(change.at_us), Some(float(timeout_us) / 1e6));
     }
 
@@ -137,7 +137,7 @@ fn server_chart(report: &Report, title: &str, value: fn(&ServerState) -> u64) ->
 
 /// Returns the chart of one leader's commitIndex, and of its matchIndex for each server.
 fn commit_chart(report: &Report, leader: &str) -> String {
-    let mut leaderships = report.analysis.leaderships.iter();
+    let mut leaderships = report.analysis.timeline.leaderships.iter();
     let leadership = leaderships.find(|led| led.server == leader).unwrap();
 
     let mut commit = Line::default();
@@ -191,7 +191,7 @@ fn chart(report: &Report, span: Span, panels: Vec<Panel>) -> String {
         record, analysis, ..
     } = report;
     let mut marks = change_marks(report, span);
-    for led in &analysis.leaderships {
+    for led in &analysis.timeline.leaderships {
         if span.covers(led.span.from_us) {
             marks.push(Mark {
                 at: record.seconds(led.span.from_us),

@@ -7,12 +7,13 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use raftlab::live::directory;
+use raftlab_common::format::enumerated;
 use raftlab_common::random::Rng;
-use raftlab_runner::report::Check;
-use raftlab_runner::{Report, Verdict};
-use rayon::prelude::*;
+use raftlab_runner::judge::{Check, Failover};
+use raftlab_runner::{Report, Setup, Verdict, simulate};
+use raftlab_scenario::Scenario;
 
-use crate::support::{Lab, page_of};
+use crate::support::{Lab, in_parallel, page_of};
 
 /// The lines that the page's buttons send. `S` and `T` stand for servers, `N` for a new one, and `V` for a new value.
 const BUTTONS: [&str; 17] = [
@@ -87,18 +88,8 @@ fn play(name: &str, clicks: &[(Duration, String)]) -> Report {
 
 /// Plays these seeds, and returns how often each reason has kept a run with a confirmed write from passing.
 fn play_seeds(seeds: std::ops::Range<u64>) -> BTreeMap<String, u64> {
-    let pool = rayon::ThreadPoolBuilder::new()
-        .num_threads(6)
-        .build()
-        .expect("threads");
-    let play_seed = |seed| (seed, play(&format!("clicks-{seed}"), &clicks(seed)).verdict);
-    let verdicts: Vec<_> = pool.install(|| {
-        seeds
-            .collect::<Vec<_>>()
-            .into_par_iter()
-            .with_max_len(1)
-            .map(play_seed)
-            .collect()
+    let verdicts = in_parallel(seeds, |seed| {
+        (seed, play(&format!("clicks-{seed}"), &clicks(seed)).verdict)
     });
 
     let mut reasons = BTreeMap::new();
@@ -169,4 +160,51 @@ fn a_server_that_is_stopped_while_it_starts_needs_no_journal() {
     let clicks = lines.map(|line| (Duration::from_millis(300), line.to_string()));
     let verdict = play("stalled-start", &clicks).verdict;
     assert_ne!(verdict.verdict, Verdict::Error, "{}", verdict.summary());
+}
+
+/// Returns the changes of leader that faults have caused: the old leader, and the faults.
+fn caused_changes(report: &Report) -> Vec<String> {
+    let caused = report
+        .analysis
+        .failovers
+        .iter()
+        .filter(|failover| !failover.faults.is_empty());
+    let describe = |failover: &Failover| {
+        let faults = failover
+            .faults
+            .iter()
+            .filter_map(|index| report.record.changes[*index].fault());
+        format!("{}: {}", failover.server, enumerated(faults))
+    };
+    caused.map(describe).collect()
+}
+
+/// Plays sessions at the pace of a person, and repeats each in the simulator. Returns those whose leaders then change differently.
+fn sessions_that_differ(seeds: std::ops::Range<u64>) -> Vec<String> {
+    let differences = in_parallel(seeds, |seed| {
+        let paced = clicks(seed)
+            .into_iter()
+            .map(|(pause, line)| (2 * pause + Duration::from_secs(2), line));
+        let mut paced: Vec<_> = paced.collect();
+        paced.push((Duration::from_secs(4), String::new()));
+        let first = play(&format!("repeated-{seed}"), &paced);
+
+        let script = first.repetition().join("\n");
+        let run = simulate(Setup::new(Scenario::parse("repeated", &script).unwrap())).unwrap();
+        let again = Report::new(run.record, &run.journals);
+        let changes = [&first, &again].map(caused_changes);
+        println!("seed {seed}: {}, {changes:?}", again.verdict.verdict);
+        let stopped = &again.record.stopped;
+        (stopped.is_some() || changes[0] != changes[1])
+            .then(|| format!("seed {seed}: {stopped:?} {changes:?}\n{script}"))
+    });
+    differences.into_iter().flatten().collect()
+}
+
+#[test]
+#[ignore = "takes two minutes"]
+fn most_sessions_repeat_with_the_same_changes_of_leader() {
+    let different = sessions_that_differ(2000..2020);
+    println!("{}", different.join("\n\n"));
+    assert!(different.len() <= 2);
 }

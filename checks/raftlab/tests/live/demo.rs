@@ -42,7 +42,7 @@ fn a_viewer_who_tests_nothing_is_told_so() {
     lab.run_ok(&["link", "n3", "n1", "drop", "50%", "one-way"]);
 
     let end = lab.run_ok(&["down"]);
-    assert!(end.contains("lost writes were not tested"), "{end}");
+    assert!(end.contains("no write was confirmed"), "{end}");
     assert!(end.contains("1 fault never took effect"), "{end}");
     assert!(!end.contains("linearizable"), "{end}");
 }
@@ -82,7 +82,7 @@ fn writes_are_not_called_safe_after_all_disks_were_wiped() {
 
     let end = lab.run_ok(&["down"]);
     assert!(
-        end.contains("ends in an outage") && !end.contains("and none was lost"),
+        end.contains("ends in an outage") && !end.contains("has kept"),
         "{end}"
     );
 }
@@ -168,7 +168,7 @@ fn ctrl_c_gives_a_verdict_and_leaves_no_process() {
 
     let end = demo.read_until("VERDICT");
     assert!(end.contains("You stopped the story"), "{end}");
-    assert!(end.contains("confirmed, and none was lost."), "{end}");
+    assert!(end.contains("has kept the one confirmed write"), "{end}");
     assert!(demo.child.wait().expect("the demo ends").success(), "{end}");
 }
 
@@ -181,7 +181,7 @@ fn without_a_terminal_the_story_is_told_in_a_few_plain_lines() {
         "write x = 4: no answer, so it may still take effect",
         "steps down, because it is in contact with 1 of 3 voters",
         "deletes an uncommitted entry: x=4",
-        "5 writes were confirmed, and none was lost.",
+        "has kept all 5 confirmed writes",
         "The history is linearizable",
         "The longest outage was",
         "PASSED",

@@ -14,6 +14,8 @@ mod recovery;
 mod support;
 #[cfg(unix)]
 mod suspended;
+#[cfg(unix)]
+mod truth;
 mod verdicts;
 
 use std::fs;

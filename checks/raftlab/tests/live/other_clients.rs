@@ -8,7 +8,7 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use raftlab::live::directory;
-use raftlab_runner::report::Check;
+use raftlab_runner::judge::Check;
 use raftlab_runner::{Report, Verdict};
 use raftlab_workload::operation::Outcome;
 

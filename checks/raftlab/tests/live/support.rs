@@ -3,6 +3,7 @@
 use std::fs;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::process::{Child, ChildStdout, Command, Output, Stdio};
 use std::sync::mpsc::channel;
@@ -11,9 +12,10 @@ use std::time::{Duration, Instant};
 use raftlab::live::directory;
 use raftlab::scenario::library;
 use raftlab_common::os;
-use raftlab_runner::report::Check;
+use raftlab_runner::judge::Check;
 use raftlab_runner::{Report, Verdict};
 use raftlab_viewer::stream::Kind;
+use rayon::prelude::*;
 use serde_json::Value;
 
 /// Server flags with short timeouts, for short tests.
@@ -304,4 +306,12 @@ pub fn page_of(demo: &mut Lab) -> (String, String) {
     let (_, url) = heading.trim().rsplit_once("http://").expect("an address");
     let (address, token) = url.split_once("/#live=").expect("a token");
     (address.into(), token.into())
+}
+
+/// Runs `play` for each seed, ten at a time. Live clusters mostly wait.
+pub fn in_parallel<T: Send>(seeds: Range<u64>, play: impl Fn(u64) -> T + Send + Sync) -> Vec<T> {
+    let pool = rayon::ThreadPoolBuilder::new().num_threads(10).build();
+    let seeds: Vec<_> = seeds.collect();
+    pool.expect("threads")
+        .install(|| seeds.into_par_iter().with_max_len(1).map(play).collect())
 }

@@ -4,7 +4,7 @@ use std::fs;
 
 use raftlab::live::directory;
 use raftlab_runner::Verdict;
-use raftlab_runner::report::Check;
+use raftlab_runner::judge::Check;
 
 use super::support::{Lab, all_output, fresh_dir, run_lab, verdict_of};
 

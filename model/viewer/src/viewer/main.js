@@ -189,6 +189,11 @@ export class Viewer {
     return this.#timeline.faultsAt(this.moment);
   }
 
+  /** The strength of the cluster. */
+  get quorum() {
+    return this.#timeline.quorumAt(this.moment);
+  }
+
   /** The first event up to the present moment that violated a property, if there is one. */
   get violation() {
     return this.#timeline.events.slice(0, this.moment).find((event) => event.violation);

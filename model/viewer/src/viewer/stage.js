@@ -19,6 +19,15 @@ import { tag, tagSize, tooltip } from "#viewer/shapes.js";
 import { Traffic } from "#viewer/traffic.js";
 import { counted, serverText, voteText } from "#viewer/words.js";
 
+/** The words for each reason why a server counts for no quorum. */
+const INABILITIES = {
+  down: "down",
+  paused: "paused",
+  silent: "not answering",
+  stalled: "stalled",
+  "out-of-touch": "out of touch",
+};
+
 /** Width of the client's column, in the stage's own units. */
 const CLIENT_WIDTH = 135;
 /** The part of a server that labels must not cover. */
@@ -152,7 +161,7 @@ export class Stage {
     this.#obstacles = [...positions.values()].map((position) => ({ ...position, ...SERVER_SIZE }));
 
     this.#drawServers(states, faults);
-    this.#drawQuorum(groups);
+    this.#drawQuorum(groups, connected, cutLinks.size > 0);
     // A preview leaves the links as they are, so that nobody takes it for a partition.
     this.#drawLinks(connected, faults, cutLinks);
     if (this.#timeline.hasClock) this.#client.draw(moment, positions, this.#area.left);
@@ -202,17 +211,41 @@ export class Stage {
     this.#traffic.travel(part);
   }
 
+  /** A cut shows in the size of a group at once, and in the lab's observation a little later. */
+  #strength({ leader, tolerates }, groups) {
+    const count = (group) => this.#timeline.countAt(this.moment, group);
+    const ofLeader = groups.find((group) => group.includes(leader));
+    const spare = ofLeader ? count(ofLeader).spare : Infinity;
+    return {
+      tolerates: tolerates === null || spare < 0 ? null : Math.min(tolerates, spare),
+      hasMajority: groups.some((group) => count(group).hasQuorum),
+    };
+  }
+
+  /** Returns the old and new voters of a leader's last entry, until it is committed. */
+  #changeOf(leader) {
+    const last = leader?.state.log.at(-1);
+    // A slide about the quorum keeps them for longer.
+    const isShown = last?.index > leader?.state.commit || this.#introduced.focus.includes("quorum");
+    return isShown ? last?.change?.voters : undefined;
+  }
+
   /**
    * Writes the line about the size of the quorum. During a partition, also outlines each group of
-   * servers, and says whether it has a quorum.
+   * servers, and says whether it has a quorum. A group is green only while its leader works.
    */
-  #drawQuorum(groups) {
+  #drawQuorum(groups, connected, hasCuts) {
     const whole = this.#timeline.quorumAt(this.moment);
     const counts = groups.map((group) => this.#timeline.countAt(this.moment, group));
     const isSplitBrain = counts.filter(({ hasQuorum }) => hasQuorum).length > 1;
-    this.#voterCount.classList.toggle("rv-alarm", isSplitBrain || whole.tolerates === null);
-    const words = isSplitBrain ? ["The groups disagree about the voters"] : quorumText(whole);
-    this.#voterCount.replaceChildren(...words);
+
+    const { tolerates, hasMajority } = this.#strength(whole, connected);
+    const isBridged = hasCuts && connected.length === 1;
+    this.#voterCount.classList.toggle("rv-alarm", isSplitBrain || !hasMajority);
+    const words = quorumText({ ...whole, tolerates }, { hasMajority, isBridged });
+    this.#voterCount.replaceChildren(
+      ...(isSplitBrain ? ["The groups disagree about the voters"] : words),
+    );
     if (this.#preview) this.#voterCount.textContent = "Preview: this partition is not made yet";
 
     for (const label of this.#quorumLine.querySelectorAll("span")) label.remove();
@@ -223,10 +256,13 @@ export class Stage {
     }
 
     for (const [index, group] of groups.entries()) {
-      const { able, hasQuorum, text } = counts[index];
-      const look = this.#introduced.has("quorum") && (hasQuorum ? "rv-majority" : "rv-minority");
-      if (able.length > 0) {
-        this.#quorumLine.append(html("span", { class: look }, `${able.join(" ")}: ${text}`));
+      const { running, hasQuorum, isWorking, text } = counts[index];
+      const ofQuorum = isWorking ? "rv-majority" : "rv-shared";
+      const look = this.#introduced.has("quorum") && (hasQuorum ? ofQuorum : "rv-minority");
+      const lack = hasQuorum && !isWorking && !this.#preview ? ", but no working leader" : "";
+      if (running.length > 0) {
+        const label = `${running.join(" ")}: ${text}${lack}`;
+        this.#quorumLine.append(html("span", { class: look }, label));
       }
       this.#drawIsland(group, look);
     }
@@ -234,11 +270,11 @@ export class Stage {
 
   /**
    * Outlines two majorities that are as far apart as possible: an old and a new one while a change of
-   * the voters is the leader's last entry, or else the leader's and any other, if a slide asks for it.
+   * the voters is not committed, or else the leader's and any other, if a slide asks for it.
    */
   #drawOverlap() {
     const [leader] = this.#timeline.leadersAt(this.moment);
-    const change = leader?.state.log.at(-1)?.change?.voters;
+    const change = this.#changeOf(leader);
     const isWanted = change
       ? this.#introduced.has("quorum")
       : this.#introduced.focus.includes("overlap");
@@ -434,22 +470,24 @@ function linkFault(from, to, faults, cutLinks) {
 }
 
 /**
- * Returns the parts of the line about the quorum.
+ * Returns the parts of the line about the quorum. If a server bridges a cut, it matters which one
+ * fails, so no number of failures is promised.
  * @param {import("#viewer/stream.js").Quorum} strength
  */
-function quorumText({ voters, unable, tolerates: spare }) {
+function quorumText({ voters, unable, tolerates: spare }, { hasMajority, isBridged }) {
   if (voters.length === 0) return [];
-  const absences = ["down", "paused", "stalled"].flatMap((why) => {
+  const absences = Object.entries(INABILITIES).flatMap(([why, words]) => {
     const count = voters.filter((name) => unable[name] === why).length;
-    return count > 0 ? [`${count} ${why}`] : [];
+    return count > 0 ? [`${count} ${words}`] : [];
   });
   const size = [counted(voters.length, "voter"), ...absences].join(", ");
-  if (spare === null) return [`${size} · no majority, so no write can be confirmed`];
+  if (!hasMajority) return [`${size} · no majority, so no write can be confirmed`];
+  if (spare === null) return [`${size} · quorum ${quorum(voters)} · no working leader`];
+  if (isBridged) return [`${size} · quorum ${quorum(voters)}`];
 
   const failure = spare < voters.length - quorum(voters) ? "further failure" : "failure";
   const tolerated = spare > 0 ? counted(spare, failure) : `no ${failure}`;
-  const tolerance = html("b", { class: "rv-spare" }, ` · tolerates ${tolerated}`);
-  return [`${size} · quorum ${quorum(voters)}`, tolerance];
+  return [`${size} · quorum ${quorum(voters)} · tolerates ${tolerated}`];
 }
 
 /** Splits the servers into groups between which no message passes, in either direction. */

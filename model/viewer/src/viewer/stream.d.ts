@@ -55,7 +55,7 @@ cut?: Array<[string, string]>, }
 
 export type Grounds = { "kind": "terms", sender: string, theirs: number, own: number, } | { "kind": "earlier-vote", candidate: string, chosen: string, term: number, } | { "kind": "leader", candidate: string, leader: string, } | { "kind": "last-entries", ends: Ends, } | { "kind": "entries", theirs: Cell, own: Cell, } | { "kind": "votes", tally: Tally, ends: Ends | null, } | { "kind": "copies", tally: Tally, index: number, entry_term: number, term: number, write: string | null, } | { "kind": "heartbeats", tally: Tally, } | { "kind": "lease" } | { "kind": "change", from: number, to: number, } | { "kind": "retry", follower: string, previous: Cell, } | { "kind": "voters", theirs: Array<string>, own: Array<string>, };
 
-export type Inability = "down" | "paused" | "stalled";
+export type Inability = "down" | "paused" | "silent" | "stalled" | "out-of-touch";
 
 export type Kind = "deliver" | "drop" | "timeout" | "client" | "refusal" | "disk" | "crash" | "restart" | "fault" | "role" | "commit" | "truncate" | "violation" | "other";
 
@@ -104,7 +104,9 @@ export interface Quorum {
 from: number,
 voters: Array<string>,
 unable: { [key in string]: Inability },
-tolerates: number | null, }
+tolerates: number | null,
+leader?: string | null,
+outage?: [number, string] | null, }
 
 export interface Request {
 client: number,

@@ -20,6 +20,7 @@ const LOAD_COMMITS = 5;
 const LOAD_WINDOW_US = 500_000;
 
 /** The strength of a stream that tells none, such as that of a single server. */
+/** @type {import("#viewer/stream.js").Quorum} */
 const NO_QUORUM = { from: 0, voters: [], unable: {}, tolerates: 0 };
 
 export class Timeline {
@@ -310,21 +311,23 @@ export class Timeline {
     return newest?.voters ?? [];
   }
 
-  /** Returns the strength of the cluster, as the lab has analysed it. */
+  /** Returns the strength of the cluster, as the lab has observed it. */
   quorumAt(moment) {
-    const time = this.time(moment);
+    // Servers that are frozen take no steps, so the newest moment lasts until now.
+    const time = this.isLive && moment === this.last ? Infinity : this.time(moment);
     return this.quorums.findLast(({ from }) => from <= time) ?? NO_QUORUM;
   }
 
-  /** Counts the voters of a group that the lab finds able to work, against the size of a quorum. */
+  /** Counts the running voters of a group against the size of a quorum. */
   countAt(moment, group) {
     // The groups disagree about the voters if a membership change has reached only one of them.
     const voters = this.votersAt(moment, group);
-    const { unable } = this.quorumAt(moment);
-    const able = group.filter((name) => voters.includes(name) && !unable[name]);
-    const hasQuorum = able.length >= quorum(voters);
-    const text = `${able.length} of ${voters.length}, ${hasQuorum ? "a quorum" : "no quorum"}`;
-    return { able, hasQuorum, text };
+    const { unable, leader } = this.quorumAt(moment);
+    const running = group.filter((name) => voters.includes(name) && unable[name] !== "down");
+    const spare = running.length - quorum(voters);
+    const hasQuorum = spare >= 0;
+    const text = `${running.length} of ${voters.length}, ${hasQuorum ? "a quorum" : "no quorum"}`;
+    return { running, spare, hasQuorum, isWorking: hasQuorum && group.includes(leader), text };
   }
 
   /** Returns whether a server has restarted, and has not yet learned again what is committed. */

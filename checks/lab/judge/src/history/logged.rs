@@ -7,22 +7,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Action, History, Operation, Outcome};
-
-/// A put, delete or compare-and-swap in the servers' log.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct LoggedWrite {
-    /// Key.
-    pub key: String,
-    /// New value; `None` for a delete.
-    pub value: Option<String>,
-    /// True for a compare-and-swap.
-    pub is_conditional: bool,
-    /// Whether the write took effect; `None` if the log does not show that.
-    pub has_effect: Option<bool>,
-    /// Earliest and latest time at which it took effect, in microseconds on the clock of the history.
-    pub between_us: (u64, u64),
-}
+use super::{Action, History, LoggedWrite, Operation, Outcome};
 
 /// The parts of a write that a log records. Writes with equal signatures cannot be told apart in the log.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]

@@ -6,8 +6,7 @@ use std::sync::Arc;
 
 use raftlab_actors::AppliedHistory;
 use raftlab_core::{Command, Entry, Index, LogId, Membership, Payload, ServerId, Term};
-
-use super::figures::Digest;
+use siphasher::sip::SipHasher13;
 
 /// Number of recent entries that are kept in full. A server that compacts its log holds fewer than this.
 pub const RECENT_MAX: usize = 1 << 17;
@@ -160,4 +159,27 @@ pub fn fingerprint(value: &impl Hash) -> u64 {
     let mut hasher = DefaultHasher::new();
     value.hash(&mut hasher);
     hasher.finish()
+}
+
+/// A digest of a sequence of entries.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Digest(u64);
+
+impl Digest {
+    /// Returns the digest of the sequence that results from appending `entry`.
+    #[must_use]
+    pub fn with(self, entry: &Entry) -> Digest {
+        // Digests are part of recorded reports, so this needs the encoded bytes and a hash that is the same
+        // on every platform.
+        let mut hasher = SipHasher13::new();
+        hasher.write(&self.0.to_le_bytes());
+        hasher.write(&postcard::to_vec(entry).unwrap_or_default());
+        Digest(hasher.finish())
+    }
+}
+
+impl std::fmt::Display for Digest {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{:016x}", self.0)
+    }
 }

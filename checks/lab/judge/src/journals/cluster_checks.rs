@@ -184,8 +184,12 @@ impl Run {
 
         // Check the properties that depend on what the step has changed.
         let restarted = false;
-        self.checks
-            .check_step(server, result.unchanged_to, restarted, &self.applied_log);
+        server.check_step(
+            &mut self.checks,
+            result.unchanged_to,
+            restarted,
+            &self.applied_log,
+        );
         if let Some(after) = changed_after.into_iter().flatten().min() {
             self.check_committed(after);
         }

@@ -6,24 +6,23 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::mem;
-use std::ops::Range;
 
 use raftlab_actors::{self as model};
 use raftlab_core::{
     Answer, AppendResult, Body, Change, Command, Entry, Index, Input, Payload, Raft, ServerId,
     Timer,
 };
-use raftlab_replica::store::{self, Operation};
+use raftlab_replica::store;
 use raftlab_traces::explain::{self, Reason};
 use raftlab_traces::stream;
-use raftlab_viewer::stream::{
-    EntryKind, Event, Kind, Mark, Meaning, Message, ServerState, Stream, Violation,
-};
+use raftlab_viewer::stream::{Event, Kind, Mark, Message, ServerState, Violation};
 
+use super::input::Outages;
+use super::notation::{brief, describe_command, is_named, make_readable, readable};
 use super::periods::Periods;
 use super::properties::Violated;
 use super::sent_messages::fingerprint_of;
-use super::server::{ReplayedServer, StepResult};
+use super::server::{Cause, ReplayedServer, StepResult};
 
 /// Maximum number of log entries that a state shows.
 const ENTRIES_MAX: usize = 20;
@@ -39,9 +38,6 @@ const IN_FLIGHT_MAX: usize = 64;
 
 /// Maximum number of steps that a long run keeps to show named writes: those not from a load generator.
 const NAMED_MAX: usize = 100;
-
-/// Prefixes of the keys that load generators write. These writes are too many to show one by one.
-const GENERATED: [&[u8]; 2] = [b"load/", b"measure/"];
 
 /// A message on its way.
 #[derive(Clone, Debug, PartialEq)]
@@ -113,31 +109,6 @@ pub struct Events {
     is_commit_due: bool,
     /// Times of the faults that the replay has not reached yet, in microseconds.
     faults: BTreeSet<u64>,
-}
-
-/// Periods in which a link is cut or its receiver is down, by sender and receiver. Times are in microseconds.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Outages(pub BTreeMap<(ServerId, ServerId), Vec<Range<u64>>>);
-
-impl Outages {
-    /// Returns whether a message that is on its way during `flight` meets an outage.
-    pub fn has_lost(&self, from: ServerId, to: ServerId, flight: Range<u64>) -> bool {
-        let Some(outages) = self.0.get(&(from, to)) else {
-            return false;
-        };
-        outages
-            .iter()
-            .any(|outage| outage.start < flight.end && flight.start < outage.end)
-    }
-}
-
-/// The reason for a replayed step.
-#[derive(Clone, Copy, Debug)]
-pub enum Cause<'a> {
-    /// The process started.
-    Start,
-    /// Input of the core.
-    Input(&'a Input),
 }
 
 impl Events {
@@ -402,7 +373,7 @@ impl Events {
             let involved = violated.pair.map_or(vec![id], Vec::from);
             last.violation.get_or_insert(Violation {
                 property: violated.property.to_string(),
-                text: super::brief(&violated.why),
+                text: brief(&violated.why),
                 servers: involved.iter().map(ToString::to_string).collect(),
             });
             last.mark = Some(Mark::Violation);
@@ -592,19 +563,6 @@ fn has_named(message: &raftlab_core::Message) -> bool {
         .any(|entry| matches!(&entry.payload, Payload::Command(command) if is_named(command)))
 }
 
-/// Returns whether a command is a client's write that is not from a load generator, judging by its key.
-fn is_named(command: &Command) -> bool {
-    let Ok(store::Command::Execute { operation, .. }) = store::Command::decode(command) else {
-        return false;
-    };
-    !is_generated(&operation.key().0)
-}
-
-/// Returns whether a key is one that load generators write.
-pub fn is_generated(key: &[u8]) -> bool {
-    GENERATED.iter().any(|start| key.starts_with(start))
-}
-
 /// Describes a step and its reasons. `is` is the server's core after the step.
 fn describe(
     at: u64,
@@ -724,107 +682,4 @@ fn state_of(server: &model::Server) -> ServerState {
     let mut state = stream::recent_state(server, entries_max, describe_command);
     make_readable(&mut state);
     state
-}
-
-fn make_readable(state: &mut ServerState) {
-    state.unsynced.iter_mut().for_each(replace);
-    replace(&mut state.disk.log);
-}
-
-/// Replaces encoded commands by text in events that the model produced from the servers of a real run.
-pub fn decode_commands(stream: &mut Stream) {
-    stream.initial.values_mut().for_each(make_readable);
-    for event in &mut stream.events {
-        event.after.values_mut().for_each(make_readable);
-        for message in &mut event.sent {
-            replace(&mut message.text);
-        }
-        replace(&mut event.label);
-        let reasons = event.because.iter_mut().chain(&mut event.main_reason);
-        reasons.chain(&mut event.mistake).for_each(replace);
-        event.output.iter_mut().for_each(replace);
-    }
-}
-
-fn replace(text: &mut String) {
-    *text = readable(mem::take(text));
-}
-
-/// Replaces encoded commands of the key-value store by text: `x=1` for `0x0100…`.
-///
-/// The core does not know what a command means, and prints its bytes. This only translates that notation, wherever it
-/// stands. It does not depend on the words around it. Otherwise the core would need a global setting for its `Display`, or
-/// each property, also a user's own, would have to pass a notation to every entry that it prints.
-pub fn readable(text: String) -> String {
-    if !text.contains("0x") {
-        return text;
-    }
-
-    let mut parts = text.split("0x");
-    let mut result = parts.next().unwrap_or_default().to_string();
-    for part in parts {
-        let digits = part.bytes().take_while(u8::is_ascii_hexdigit).count();
-        let (hex, rest) = part.split_at(digits);
-        let bytes: Vec<u8> = (0..digits / 2)
-            .filter_map(|index| u8::from_str_radix(&hex[2 * index..][..2], 16).ok())
-            .collect();
-
-        match store::Command::decode(&Command(bytes.into())) {
-            Ok(command) => result.push_str(&command_text(&command)),
-            Err(_) => result.extend(["0x", hex]),
-        }
-        result.push_str(rest);
-    }
-    result
-}
-
-/// Returns the kind of a command, its text, such as `x=1`, and its meaning.
-pub fn describe_command(command: &Command) -> (EntryKind, String, Meaning) {
-    let Ok(decoded) = store::Command::decode(command) else {
-        return stream::model_command(command);
-    };
-    let kind = match decoded {
-        store::Command::Open => EntryKind::Session,
-        _ if is_named(command) => EntryKind::Command,
-        store::Command::Execute { .. } => EntryKind::Routine,
-        _ => EntryKind::Bookkeeping,
-    };
-    let name = |key: &store::Bytes| String::from_utf8_lossy(&key.0).into_owned();
-    let meaning = match &decoded {
-        store::Command::Execute { operation, .. } => match operation {
-            Operation::Put { key, .. } | Operation::CompareAndSwap { key, .. } => {
-                Meaning::Put(name(key))
-            }
-            Operation::Delete { key } => Meaning::Delete(name(key)),
-        },
-        _ => Meaning::Other,
-    };
-    (kind, command_text(&decoded), meaning)
-}
-
-fn command_text(command: &store::Command) -> String {
-    const SHOWN_BYTES_MAX: usize = 64;
-    let text = |bytes: &store::Bytes| match bytes.0.split_at_checked(SHOWN_BYTES_MAX) {
-        Some((shown, [_, ..])) => format!("{}…", String::from_utf8_lossy(shown)),
-        _ => String::from_utf8_lossy(&bytes.0).into_owned(),
-    };
-
-    match command {
-        store::Command::Open => "session".to_string(),
-        store::Command::Probe(learner) => format!("probe-{learner}"),
-        store::Command::Found(_) => "founding-id".to_string(),
-        store::Command::Note { server, .. }
-        | store::Command::Prepare(store::MemberChange::Add(server, _)) => {
-            format!("address-of-{server}")
-        }
-        store::Command::Prepare(store::MemberChange::Remove(server)) => format!("retire-{server}"),
-        store::Command::Execute { operation, .. } => match operation {
-            Operation::Put { key, value } => format!("{}={}", text(key), text(value)),
-            Operation::Delete { key } => format!("delete-{}", text(key)),
-            Operation::CompareAndSwap { key, value, .. } => {
-                let value = value.as_ref().map_or("nothing".to_string(), text);
-                format!("{}={value}", text(key))
-            }
-        },
-    }
 }

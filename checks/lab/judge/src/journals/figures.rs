@@ -2,12 +2,11 @@
 //! commitIndex, and the entries that each state machine applied.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::hash::Hasher;
 
-use raftlab_core::{Effects, Entry, Index, ServerId, Term, Write};
+use raftlab_core::{Effects, Index, ServerId, Term, Write};
 use serde::Serialize;
-use siphasher::sip::SipHasher13;
 
+use super::applied_log::Digest;
 use super::server::ReplayedServer;
 
 /// Number of commitIndex advances at the start of a run that the report lists. Most later ones are only counted.
@@ -101,29 +100,6 @@ impl Commit {
             .filter(|matched| **matched >= self.to)
             .count() as u64;
         holders >= self.quorum && self.entry_term == self.term
-    }
-}
-
-/// A digest of a sequence of entries.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Digest(u64);
-
-impl Digest {
-    /// Returns the digest of the sequence that results from appending `entry`.
-    #[must_use]
-    pub fn with(self, entry: &Entry) -> Digest {
-        // Digests are part of recorded reports, so this needs the encoded bytes and a hash that is the same
-        // on every platform.
-        let mut hasher = SipHasher13::new();
-        hasher.write(&self.0.to_le_bytes());
-        hasher.write(&postcard::to_vec(entry).unwrap_or_default());
-        Digest(hasher.finish())
-    }
-}
-
-impl std::fmt::Display for Digest {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "{:016x}", self.0)
     }
 }
 

@@ -7,9 +7,10 @@ use raftlab_core::ServerId;
 use raftlab_replica::telemetry::journal::Reader;
 use raftlab_viewer::stream::Event;
 
+use super::input::Options;
 use super::read::{self, ServerJournals, Source};
+use super::report::ReplayFinding;
 use super::run::Run;
-use super::{Options, ReplayFinding};
 
 /// A replay that goes on from where it has stopped, so that its cost does not grow with the age of the cluster.
 #[derive(Debug)]

@@ -7,8 +7,7 @@ use std::collections::BTreeMap;
 use raftlab_core::{Input, LeaseState, Raft, ServerId};
 use raftlab_viewer::stream::{Period, PeriodKind};
 
-use super::events::Cause;
-use super::server::{ReplayedServer, StepResult};
+use super::server::{Cause, ReplayedServer, StepResult};
 
 /// Time from which a write to the disk counts as slow, in microseconds.
 const SLOW_FSYNC_US: u64 = 100_000;

@@ -10,10 +10,9 @@ use std::collections::BTreeSet;
 use raftlab_actors::{
     Check, CheckResult, CoreStep, Observed, PROOF_OBLIGATIONS, Property, restart_meets_obligations,
 };
-use raftlab_core::{Index, Raft, ServerId};
+use raftlab_core::{Raft, ServerId};
 
-use super::applied_log::AppliedLog;
-use super::server::ReplayedServer;
+use super::notation::brief;
 
 /// The kind of event in a replay that triggers the check of a property.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -113,7 +112,7 @@ impl CheckedProperty {
             (Some(true), _) => format!("evaluated {} times", self.times),
             // This name alone does not say which obligation is broken.
             (Some(false), _) if self.property.name == PROOF_OBLIGATIONS => {
-                super::brief(self.violation.as_deref().unwrap_or_default())
+                brief(self.violation.as_deref().unwrap_or_default())
             }
             (Some(false), _) => "violated".into(),
             (None, When::Never(why)) => why.into(),
@@ -167,7 +166,11 @@ impl PropertyChecks {
     }
 
     /// Calls `check` for every property that `when` triggers and that is not violated yet.
-    fn check(&mut self, when: When, check: impl FnMut(&'static Property) -> CheckResult) {
+    pub(super) fn check(
+        &mut self,
+        when: When,
+        check: impl FnMut(&'static Property) -> CheckResult,
+    ) {
         self.check_with_pairs(when, &std::iter::empty(), check);
     }
 
@@ -247,34 +250,6 @@ impl PropertyChecks {
                 pair: None,
             });
         }
-    }
-
-    /// Checks a step or a restart of one server. `unchanged_to` is the last index that stayed in its log, if the log
-    /// changed.
-    pub fn check_step(
-        &mut self,
-        server: &ReplayedServer,
-        unchanged_to: Option<Index>,
-        restarted: bool,
-        applied_log: &AppliedLog,
-    ) {
-        // Look only at the entries that the step has changed, and that the log has both before and after it.
-        let was = server.before.log();
-        let is = server.raft().log();
-        let unchanged_to = unchanged_to
-            .unwrap_or(Index(u64::MAX))
-            .min(was.last().index);
-        let from = unchanged_to.max(was.base().index).max(is.base().index);
-
-        let after = server.observed(from, applied_log);
-        let before = Observed {
-            raft: &server.before,
-            ..after
-        };
-        self.check(When::Step, |property| match property.check {
-            Check::One(judge) => judge(after),
-            _ => property.holds_of_step(before, after, restarted),
-        });
     }
 
     /// Checks the properties that `when` triggers on these servers, all together or in pairs with the first one.

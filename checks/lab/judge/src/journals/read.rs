@@ -9,22 +9,8 @@ use std::slice;
 use raftlab_core::ServerId;
 use raftlab_replica::telemetry::journal::{self, Kind, ReadError, Reader, Record};
 
-use super::report::{ReplayFinding, refused};
-use super::{Journals, Options};
-
-/// One incarnation of a server: the server, and the number of its process, from 1.
-pub type IncarnationId = (ServerId, u64);
-
-/// A position in the journals. Step 0 is before the first step of an incarnation.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Position {
-    /// Server.
-    pub id: ServerId,
-    /// Number of the incarnation, from 1.
-    pub incarnation: u64,
-    /// Number of the step in its incarnation.
-    pub step: u64,
-}
+use super::input::{IncarnationId, Journals, Options};
+use super::report::{Position, ReplayFinding, refused};
 
 /// All journals of one server, read record by record.
 #[derive(Debug)]

@@ -10,7 +10,7 @@ use raftlab_core::{Body, Config, DiskIo, Durable, Effects, Input, Raft, ServerId
 use raftlab_replica::replica::Observer;
 use raftlab_replica::telemetry::journal::{CoreConfig, CoreStart, Record, RecordedInput};
 
-use super::Journals;
+use super::input::Journals;
 
 /// Records the inputs of all cores of a cluster. The outputs are left out: the replay runs the very same core. All
 /// clones share the records.

@@ -3,12 +3,12 @@
 use std::fmt;
 
 use raftlab_common::Verdict;
+use raftlab_core::ServerId;
 
-use super::brief::brief;
 use super::events::Events;
 use super::figures::Figures;
+use super::notation::brief;
 use super::properties::CheckedProperty;
-use super::read::Position;
 use crate::history::LoggedWrite;
 
 /// The result of a replay.
@@ -48,6 +48,17 @@ pub struct Totals {
     pub leaders: u64,
     /// Number of snapshots taken or installed.
     pub snapshots: u64,
+}
+
+/// A position in the journals. Step 0 is before the first step of an incarnation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Position {
+    /// Server.
+    pub id: ServerId,
+    /// Number of the incarnation, from 1.
+    pub incarnation: u64,
+    /// Number of the step in its incarnation.
+    pub step: u64,
 }
 
 /// An error or a violation that a replay found.

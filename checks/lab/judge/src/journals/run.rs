@@ -12,16 +12,16 @@ use raftlab_replica::telemetry::journal::{CoreStart, Record, RecordedInput};
 use raftlab_viewer::stream::Event;
 
 use super::applied_log::AppliedLog;
-use super::events::{Cause, Events};
+use super::events::Events;
 use super::figures::Figures;
+use super::input::{Journals, Options};
 use super::properties::{PropertyChecks, Violated, When};
-use super::read::{self, Position, ServerJournals, missing};
-use super::report::{FindingKind, ReplayFinding, Report, Totals, refused};
+use super::read::{self, ServerJournals, missing};
+use super::report::{FindingKind, Position, ReplayFinding, Report, Totals, refused};
 use super::sent_messages::SentMessages;
-use super::server::{Divergence, RecordedOutcome, ReplayedServer, StepResult};
+use super::server::{Cause, Divergence, RecordedOutcome, ReplayedServer, StepResult};
 use super::state_machine::TakenSnapshots;
 use super::writes::{SurvivingLog, Writes};
-use super::{Journals, Options};
 
 /// Number of steps between two checks of the whole cluster.
 const FULL_CHECK_INTERVAL: u64 = 10_000;
@@ -492,8 +492,8 @@ impl Run {
         if !is_first {
             let unchanged_to = None;
             let restarted = true;
-            self.checks.check_step(
-                &self.servers[&id],
+            self.servers[&id].check_step(
+                &mut self.checks,
                 unchanged_to,
                 restarted,
                 &self.applied_log,

@@ -7,7 +7,9 @@ use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::sync::Arc;
 
-use raftlab_actors::{self as model, AppliedHistory, ConfigScan, CoreStep, Ghosts, Observed};
+use raftlab_actors::{
+    self as model, AppliedHistory, Check, ConfigScan, CoreStep, Ghosts, Observed,
+};
 use raftlab_common::panics::panic_message;
 use raftlab_core::{
     Answer, Apply, Batch, Body, Config, Driver, Durable, Effects, Index, Input, Message, Options,
@@ -16,7 +18,8 @@ use raftlab_core::{
 use raftlab_replica::store::Store;
 use raftlab_replica::telemetry::journal::{CoreStart, RecordedInput, StepDigest};
 
-use super::properties::PropertyChecks;
+use super::applied_log::AppliedLog;
+use super::properties::{PropertyChecks, When};
 use super::state_machine::StateMachine;
 
 /// Name of the property that the driver only delays or drops messages. It also joins `AppendEntries`, which are not compared.
@@ -63,6 +66,15 @@ pub enum RecordedOutcome<'a> {
     Unrecorded,
     /// Panic of the process.
     Panic,
+}
+
+/// The reason for a replayed step.
+#[derive(Clone, Copy, Debug)]
+pub enum Cause<'a> {
+    /// The process started.
+    Start,
+    /// Input of the core.
+    Input(&'a Input),
 }
 
 /// The effects of a replayed step.
@@ -301,6 +313,34 @@ impl ReplayedServer {
         self.note_step();
         compared?;
         Ok(result)
+    }
+
+    /// Checks a step or a restart of this server. `unchanged_to` is the last index that stayed in its log, if the log
+    /// changed.
+    pub fn check_step(
+        &self,
+        checks: &mut PropertyChecks,
+        unchanged_to: Option<Index>,
+        restarted: bool,
+        applied_log: &AppliedLog,
+    ) {
+        // Look only at the entries that the step has changed, and that the log has both before and after it.
+        let was = self.before.log();
+        let is = self.raft().log();
+        let unchanged_to = unchanged_to
+            .unwrap_or(Index(u64::MAX))
+            .min(was.last().index);
+        let from = unchanged_to.max(was.base().index).max(is.base().index);
+
+        let after = self.observed(from, applied_log);
+        let before = Observed {
+            raft: &self.before,
+            ..after
+        };
+        checks.check(When::Step, |property| match property.check {
+            Check::One(judge) => judge(after),
+            _ => property.holds_of_step(before, after, restarted),
+        });
     }
 
     /// Puts the batch in progress on the disk. `recorded` is the confirmation that the journal has for it.

@@ -10,8 +10,7 @@ use raftlab_actors::CheckResult;
 use raftlab_core::{Entry, LogId, Membership, ServerId, Snapshot};
 use raftlab_replica::store::{Store, Summary};
 
-use super::applied_log::fingerprint;
-use super::figures::Digest;
+use super::applied_log::{Digest, fingerprint};
 
 /// Number of snapshots whose states are kept, besides those that a disk holds.
 const STATES_MAX: usize = 64;

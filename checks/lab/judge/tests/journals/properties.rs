@@ -58,13 +58,13 @@ fn a_leader_that_truncates_its_log_is_found() {
     let mut checks = PropertyChecks::default();
     let applied_log = AppliedLog::default();
     let restarted = false;
-    checks.check_step(&server, None, restarted, &applied_log);
+    server.check_step(&mut checks, None, restarted, &applied_log);
     assert_eq!(checks.new_violations(), []);
 
     // A step that removes the command is a violation.
     let last_kept = Index(1);
     server.driver.raft_mut().forget_after(last_kept);
-    checks.check_step(&server, Some(last_kept), restarted, &applied_log);
+    server.check_step(&mut checks, Some(last_kept), restarted, &applied_log);
     let violations = checks.new_violations();
     assert_eq!(
         violations

@@ -4,7 +4,7 @@
 //! time, but may be lost with the connection. A sample is never lost, but up to 200 ms late. So a sample counts if it
 //! shows a newer term, or if there was no event for a while.
 
-use crate::monitoring::{EventLine, Role, Sample, Span};
+use crate::monitoring::{Role, Sample, Span, joined};
 
 /// Time after an event, in microseconds, during which a sample may still show the state before the event.
 const LATE_US: u64 = 500_000;
@@ -44,8 +44,6 @@ pub struct Timeline {
     pub server: String,
     /// Its states, without a gap.
     pub intervals: Vec<RoleInterval>,
-    /// Times at which it was restarted, in microseconds on the monotonic clock.
-    pub starts: Vec<u64>,
 }
 
 /// A server's leadership of one term.
@@ -73,11 +71,6 @@ pub enum Observation<'a> {
 }
 
 impl Observation<'_> {
-    /// Returns the change of role that an event reports, if it is one.
-    pub fn of_event(line: &EventLine) -> Option<Self> {
-        Some(Observation::Role(line.at_us, line.role()?, line.event.term))
-    }
-
     fn at_us(&self) -> u64 {
         match self {
             Observation::Ended(at_us)
@@ -129,22 +122,10 @@ pub fn leader_at(leaderships: &[Leadership], at_us: u64) -> Option<&Leadership> 
 
 /// Returns the intervals without a leader, from the first leader on.
 pub fn leaderless(leaderships: &[Leadership], end_us: u64) -> Vec<Span> {
-    let Some((first, later)) = leaderships.split_first() else {
-        return Vec::new();
-    };
-
-    let mut gaps = Vec::new();
-    let mut led_until_us = first.span.until_us;
-    for Leadership { span, .. } in later {
-        if span.from_us > led_until_us {
-            gaps.push(Span::new(led_until_us, span.from_us));
-        }
-        led_until_us = led_until_us.max(span.until_us);
-    }
-    if end_us > led_until_us {
-        gaps.push(Span::new(led_until_us, end_us));
-    }
-    gaps
+    let from_us = leaderships
+        .first()
+        .map_or(end_us, |first| first.span.from_us);
+    Span::new(from_us, end_us).without(&joined(leaderships.iter().map(|led| led.span), 0))
 }
 
 impl Timeline {
@@ -155,7 +136,6 @@ impl Timeline {
         let timeline = Timeline {
             server: server.to_string(),
             intervals: Vec::new(),
-            starts: Vec::new(),
         };
         let mut builder = Builder {
             timeline,
@@ -168,34 +148,6 @@ impl Timeline {
         }
         builder.close(span.until_us.max(builder.since_us));
         builder.timeline
-    }
-
-    /// Returns the interval in which each incarnation ran. Incarnations that never answered are left out.
-    pub fn incarnations(&self) -> Vec<Span> {
-        // Join adjacent intervals unless a start lies between them, and note for each result whether the server was
-        // heard.
-        let mut incarnations: Vec<(Span, bool)> = Vec::new();
-        for RoleInterval { span, state } in self
-            .intervals
-            .iter()
-            .filter(|interval| interval.state != State::Down)
-        {
-            let is_heard = *state != State::Unheard;
-            match incarnations.last_mut() {
-                Some((last, was_heard))
-                    if last.until_us == span.from_us && !self.starts.contains(&last.until_us) =>
-                {
-                    last.until_us = span.until_us;
-                    *was_heard |= is_heard;
-                }
-                _ => incarnations.push((*span, is_heard)),
-            }
-        }
-        incarnations
-            .into_iter()
-            .filter(|(_, is_heard)| *is_heard)
-            .map(|(span, _)| span)
-            .collect()
     }
 }
 
@@ -212,12 +164,7 @@ impl Builder {
     fn observe(&mut self, observation: Observation<'_>) {
         match observation {
             Observation::Ended(at_us) => self.change(at_us, State::Down),
-            Observation::Started(at_us) => {
-                if self.state == State::Down {
-                    self.timeline.starts.push(at_us);
-                }
-                self.change(at_us, State::Unheard);
-            }
+            Observation::Started(at_us) => self.change(at_us, State::Unheard),
             // Events from before a kill may arrive after it, so ignore them while the server is down.
             Observation::Role(..) if self.state == State::Down => {}
             Observation::Role(at_us, role, term) => {

@@ -4,7 +4,6 @@
 
 pub use raftlab_api::role::Role;
 use raftlab_api::{PeerStatus, StatusDocument};
-use raftlab_replica::telemetry::metrics::Metrics;
 use serde::{Deserialize, Serialize};
 
 use super::metrics::{count, values};
@@ -48,8 +47,6 @@ sample! {
     cpu_seconds: f64,
     /// Resident memory of the server's process, in bytes.
     rss_bytes: u64,
-    /// Index of the log entry with the server's current configuration. 0 for the initial one.
-    config_index: u64,
     /// Voters in the server's current configuration.
     voters: Vec<String>,
     /// Time since a leader last heard from a majority of its voters, in milliseconds.
@@ -65,6 +62,9 @@ pub struct PeerSample {
     pub server: String,
     /// Number of entries that the other server is missing, as far as the leader knows.
     pub lag: u64,
+    /// Time since the leader last heard from it, in milliseconds, if that is known.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub heard_ms_ago: Option<u64>,
 }
 
 impl Sample {
@@ -97,6 +97,7 @@ impl Sample {
         let peer_sample = |peer: PeerStatus| PeerSample {
             server: peer.server,
             lag: peer.lag,
+            heard_ms_ago: peer.heard_ms_ago,
         };
 
         Sample {
@@ -115,17 +116,8 @@ impl Sample {
             fsync_slowest_us: Some(status.fsync_slowest_us),
             cpu_seconds,
             rss_bytes: rss_bytes.map(count),
-            config_index: first_of(&["raftlab_config_index"]).map(count),
             voters: Some(voters),
             peers: Some(status.peers.into_iter().map(peer_sample).collect()),
-        }
-    }
-
-    /// Creates the sample of a simulated server. It is the same as [`Sample::of`] makes of the server's status and page.
-    pub fn of_metrics(at_us: u64, metrics: &Metrics) -> Sample {
-        Sample {
-            config_index: Some(metrics.status.membership_at.0),
-            ..Sample::of(at_us, metrics.document(), "")
         }
     }
 

@@ -3,14 +3,13 @@
 use std::time::Duration;
 
 use raftlab_common::Failure;
-use raftlab_scenario::{Command, Load, Operate};
+use raftlab_scenario::{Command, Operate};
 
-use super::members;
+use super::{measure, members};
 use crate::backend::{Answer, Request, StopMode};
 use crate::cluster::faults::{self, Insistence};
 use crate::cluster::{Cluster, ELECTED_WITHIN};
 use crate::record::{ChangeKind, Fact};
-use crate::recording::LoadListener;
 
 /// Interval at which the answer to a request is polled.
 const POLL: Duration = Duration::from_millis(2);
@@ -38,10 +37,10 @@ async fn dispatch(cluster: &Cluster, command: &Command) -> Result<(), Failure> {
             }
         }
         Command::Member(member) => members::change(cluster, member).await?,
-        Command::Load(load) => start_load(cluster, load, Box::new(|_| {}))?,
+        Command::Load(load) => cluster.start_load(load, Box::new(|_| {}))?,
         Command::StopLoad => cluster.backend.stop_load().await,
         Command::Wait(time) => cluster.backend.sleep(*time).await,
-        Command::Measure(measure) => crate::cluster::measure::measure(cluster, measure).await?,
+        Command::Measure(measure) => measure::measure(cluster, measure).await?,
         Command::Restart { flags } => restart(cluster, flags).await?,
         Command::Operate(operate) => submit(cluster, operate).await?,
         Command::Up { .. }
@@ -56,22 +55,6 @@ async fn dispatch(cluster: &Cluster, command: &Command) -> Result<(), Failure> {
         }
     }
     Ok(())
-}
-
-/// Starts clients, and returns without waiting for their end.
-///
-/// # Errors
-///
-/// If clients are already working, or the run is ending.
-pub fn start_load(cluster: &Cluster, load: &Load, listener: LoadListener) -> Result<(), Failure> {
-    if cluster.run.is_ending() {
-        return Err(Failure::data("the run is ending"));
-    }
-    cluster.run.begin_load(load, listener)?;
-    cluster
-        .backend
-        .start_load(load)
-        .inspect_err(|_| cluster.run.end_load())
 }
 
 /// Starts a request whose outcome an expectation can check later.

@@ -14,8 +14,8 @@ use super::members::{standing, voters_of};
 use crate::backend::{LogRepair, Monitor};
 use crate::cluster::view::View;
 use crate::cluster::{Cluster, LOOKS_EVERY};
-use crate::record::Checked;
-use crate::recording::{Recording, describe_gap};
+use crate::record::{Checked, describe_gap};
+use crate::recording::Recording;
 
 /// Time that servers have to answer, even if the deadline is near.
 const ANSWERS_WITHIN: Duration = Duration::from_millis(100);

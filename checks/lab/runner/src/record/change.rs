@@ -111,26 +111,14 @@ impl Change {
             .is_some_and(|affected| affected.to_string() == server)
     }
 
-    /// Returns whether the fault names a server: as its target, as an end of a link, or on a side of a partition.
-    pub fn names(&self, server: &str) -> bool {
-        if self.server.is_some() {
-            return self.is_at(server);
-        }
-        let named = self.fault().map_or_default(Fault::servers);
-        named.iter().any(|named| named.to_string() == server)
-    }
-
     /// Returns whether a process was started.
     pub fn is_start(&self) -> bool {
         matches!(self.kind, ChangeKind::Started(_) | ChangeKind::Joining)
     }
 
-    /// Returns whether a process was stopped in order.
-    pub(crate) fn is_stop(&self) -> bool {
-        matches!(
-            self.kind,
-            ChangeKind::Injected(Fault::Stop(_), _) | ChangeKind::Left
-        )
+    /// Returns whether a disk was made to stall.
+    pub(crate) fn is_stall(&self) -> bool {
+        matches!(self.fault(), Some(Fault::Disk { fault, .. }) if fault.stall)
     }
 
     /// Returns whether faults were removed: all of them, or that of a disk from which the log was moved.

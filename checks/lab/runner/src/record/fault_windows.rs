@@ -1,12 +1,13 @@
 //! Fault windows: when each fault was in force.
 
-use raftlab_api::chaos::{DiskFault, LinkFault};
+use raftlab_api::chaos::{ChaosRequest, DiskFault, LinkFault};
+use raftlab_api::event::EventKind;
 use raftlab_common::micros;
 use raftlab_core::ServerId;
 use raftlab_scenario::{Fault, Injection};
 
 use super::{Change, ChangeKind, Record, ServerFailure};
-use crate::monitoring::Span;
+use crate::monitoring::{EventLine, Span};
 
 /// The part of a server that a fault affects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, strum::Display)]
@@ -123,9 +124,39 @@ pub fn fault_windows(record: &Record) -> Vec<FaultWindow> {
         });
     }
 
+    // A server shows that it was healed, even if the lab has not received the confirmation, or somebody else has asked.
+    for window in &mut windows {
+        window.span.until_us = healed_us(record, window).map_or(window.span.until_us, |at_us| {
+            at_us.min(window.span.until_us)
+        });
+    }
+
     // A fault at the very end of the run was never in force.
     windows.retain(|window| window.span.from_us < record.end_us || !record.is_ended());
     windows
+}
+
+/// Returns the time by which all servers of a fault that `heal` ends have reported such a request, if they have.
+fn healed_us(record: &Record, window: &FaultWindow) -> Option<u64> {
+    let is_healable = ![FaultKind::Down, FaultKind::Pause].contains(&window.kind);
+    let servers = window.change.fault().filter(|_| is_healable)?.servers();
+    let first_report = |server: &ServerId| {
+        let is_heal = |line: &&EventLine| {
+            matches!(
+                line.event.kind,
+                EventKind::Fault {
+                    request: ChaosRequest::Heal
+                }
+            )
+        };
+        let mut heals = record.monitoring.events.iter().filter(is_heal);
+        let report = heals.find(|line| {
+            line.at_us > window.span.from_us && line.event.server == server.to_string()
+        });
+        report.map(|line| line.at_us)
+    };
+    let reports: Option<Vec<_>> = servers.iter().map(first_report).collect();
+    reports?.into_iter().max()
 }
 
 impl FaultWindow {

@@ -11,6 +11,12 @@ use serde::{Deserialize, Serialize};
 
 use crate::table::{NONE, Table};
 
+/// Start of the keys that measurements use.
+pub const KEY_PREFIX: &str = "measure/";
+
+/// Length of their values in bytes.
+pub const VALUE_BYTES: usize = 256;
+
 /// Student's t for 95 %, by degrees of freedom from 1 on. The last one is an upper bound for all others.
 const T_95: [f64; 30] = [
     12.706, 4.303, 3.182, 2.776, 2.571, 2.447, 2.365, 2.306, 2.262, 2.228, 2.201, 2.179, 2.160,

@@ -8,11 +8,10 @@
 use std::time::Duration;
 
 use raftlab_common::Failure;
-use raftlab_common::format::duration;
 
 use super::Recording;
 use crate::monitoring::Span;
-use crate::record::Fact;
+use crate::record::{Fact, describe_gap};
 
 /// Interval between two pulses.
 pub const PULSE_EVERY: Duration = Duration::from_millis(100);
@@ -61,9 +60,4 @@ impl Recording {
             None => failure,
         }
     }
-}
-
-/// Describes a gap, as a clause.
-pub fn describe_gap(gap: Span) -> String {
-    format!("the lab itself did not run for {}", duration(gap.us()))
 }

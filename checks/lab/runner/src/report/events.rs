@@ -5,7 +5,6 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use raftlab_common::Verdict;
 use raftlab_judge::journals::Outages;
 use raftlab_scenario::{Fault, Proposal, Target, Time};
 use raftlab_traces::explain::Reason;
@@ -13,8 +12,9 @@ use raftlab_viewer::annotate::Annotator;
 use raftlab_viewer::stream::{self, Event, Kind, Mark, Request, ServerState, Status};
 use raftlab_workload::operation::{Action, Operation, Outcome};
 
-use super::followed::followed;
-use super::{Replay, Report};
+use super::Report;
+use crate::judge::checks::confirmed_write;
+use crate::judge::{Outage, Replay};
 use crate::record::fault_windows::{FaultKind, FaultWindow};
 use crate::record::{Change, Record};
 use crate::recording::Invocation;
@@ -116,10 +116,7 @@ pub fn events(report: &Report) -> Vec<Event> {
     for (index, change) in record.changes.iter().enumerate() {
         if !change.is_start() {
             let mut event = change_event(change);
-            let consequence = followed(record, &report.analysis, index);
-            if !consequence.is_empty() {
-                event.because.push(consequence);
-            }
+            event.because.extend(consequence(report, index));
             events.push((change.fault(), event));
         }
     }
@@ -160,6 +157,19 @@ pub fn events(report: &Report) -> Vec<Event> {
         events.retain(|event| event.at <= replayed_us);
     }
     events
+}
+
+/// Describes the longest outage for which the change with this `index` is blamed, if there is one.
+fn consequence(report: &Report, index: usize) -> Option<String> {
+    let is_blamed = |outage: &&Outage| {
+        outage
+            .cause
+            .as_ref()
+            .is_some_and(|cause| cause.faults.contains(&index))
+    };
+    let blamed = report.analysis.outages.iter().filter(is_blamed);
+    let longest = blamed.max_by_key(|outage| outage.span.us())?;
+    Some(longest.describe(&report.record))
 }
 
 fn event(at: u64, kind: Kind, server: Option<String>, label: String) -> Event {
@@ -366,43 +376,39 @@ pub fn request_end(sent: &Invocation, request: &Operation) -> Option<Event> {
     })
 }
 
-/// Returns the violation if a read returned an old value: a newer one was acknowledged before the read started. It blames
-/// the leader that had been replaced by then.
+/// Returns the violation if this is the stale read that the check of the history has found. It blames the leader that had been
+/// replaced by then.
 fn stale_read(report: &Report, read: &Operation) -> Option<stream::Violation> {
+    let evidence = report.history.as_ref()?.evidence.as_ref()?;
     let Outcome::Read(value) = &read.outcome else {
         return None;
     };
-    // The search below sees only requests that were sent one by one, and not those of a load. So report nothing if the
-    // check of the whole history has found no violation.
-    let judged = report.history.as_ref();
-    if judged.is_some_and(|judged| judged.verdict != Verdict::Violated) {
+    let is_this_read =
+        |other: &Operation| (other.client, other.start_us) == (read.client, read.start_us);
+    if !evidence.is_stale_read || !evidence.operations.last().is_some_and(is_this_read) {
         return None;
     }
 
-    // The read may have seen any write of its value that started before the read ended. Initially, a key has no value.
-    let writes = writes_to(report, &read.key);
-    let possible_sources = writes.iter().filter(|(written, write)| {
-        *written == value.as_ref() && Some(write.start_us) <= read.end_us
-    });
-    let source_ends = possible_sources.map(|(_, write)| write.end_us.unwrap_or(u64::MAX));
-    let initial_state_us = value.is_none().then_some(0);
-    let last_source_end_us = source_ends.max().or(initial_state_us)?;
-
-    // The value is stale if another write began after all possible sources had ended, and was confirmed before the read
-    // started.
-    let (newer, _) = writes.iter().find(|(_, write)| {
-        let ends_before_read = write.end_us.is_some_and(|end_us| end_us < read.start_us);
-        write.is_done() && write.start_us >= last_source_end_us && ends_before_read
-    })?;
-
     let key = &read.key;
     let value = value.as_deref().unwrap_or("nothing");
-    let newer = newer.map_or("nothing", String::as_str);
-    let text =
-        format!("the client reads {key} = {value}, but {key} = {newer} was confirmed before");
+    let earlier = evidence
+        .operations
+        .iter()
+        .rev()
+        .filter(|other| other.end_us < Some(read.start_us));
+    let text = match earlier
+        .filter_map(confirmed_write)
+        .find(|(_, written)| *written != Some(value))
+    {
+        Some((_, newer)) => format!(
+            "the client reads {key} = {value}, but {key} = {} was confirmed before",
+            newer.unwrap_or("nothing")
+        ),
+        None => evidence.why.clone(),
+    };
 
     // If several servers acted as leaders when the read started, the one with the lowest term had been replaced.
-    let leaderships = report.analysis.leaderships.iter();
+    let leaderships = report.analysis.timeline.leaderships.iter();
     let leaders = leaderships.filter(|led| led.span.covers(read.start_us));
     let oldest = leaders.min_by_key(|led| led.term);
     let servers = Vec::from_iter(oldest.map(|led| led.server.clone()));
@@ -411,27 +417,6 @@ fn stale_read(report: &Report, read: &Operation) -> Option<stream::Violation> {
         text,
         servers,
     })
-}
-
-/// Returns the single requests and the writes of other clients that may have written `key`. Each is paired with the
-/// value that it writes, which is `None` for a delete.
-fn writes_to<'a>(report: &'a Report, key: &str) -> Vec<(Option<&'a String>, &'a Operation)> {
-    let requests = report.analysis.requests.iter().map(|(_, request)| request);
-    let of_others = report.history.iter().flat_map(|judged| &judged.added);
-
-    let mut writes = Vec::new();
-    for operation in requests.chain(of_others) {
-        let value = match (&operation.action, &operation.outcome) {
-            (Action::Put(value), _) => Some(value),
-            (Action::Delete, _) => None,
-            (Action::Cas { value, .. }, Outcome::Swapped) => value.as_ref(),
-            _ => continue,
-        };
-        if operation.key == key {
-            writes.push((value, operation));
-        }
-    }
-    writes
 }
 
 /// Returns a fault window as the viewer shows it.

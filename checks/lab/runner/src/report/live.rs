@@ -3,17 +3,15 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::path::PathBuf;
 
+use raftlab_common::format::enumerated;
 use raftlab_judge::journals::{Follower, Options, ReplayFinding};
 use raftlab_viewer::quorum::Quorum;
 use raftlab_viewer::stream::{self, Event, Fault, ServerState, Stream, Unit};
 
-use super::analysis::timelines;
-use super::conditions::Conditions;
 use super::events::{self, Timeline};
 use super::news;
-use super::replay::options_without_keys;
-use crate::monitoring::roles::leaderships;
-use crate::record::fault_windows::fault_windows;
+use crate::judge::Analysis;
+use crate::judge::replay::options_without_keys;
 use crate::recording::{Invocation, Recording};
 
 /// Time by which the story stays behind the cluster, in microseconds, so that all sources have reported by then.
@@ -21,6 +19,9 @@ const DELAY_US: u64 = 150_000;
 
 /// Age in microseconds up to which every step is told. Older ones are found only if nobody has watched for a while.
 const DETAILED_US: u64 = 60_000_000;
+
+/// Time for which later observations can change the timeline, in microseconds. As much again is read to find its state then.
+const UNSETTLED_US: u64 = 10_000_000;
 
 /// Number of events that are kept for a page that opens later.
 const EVENTS_KEPT: usize = 3000;
@@ -49,9 +50,11 @@ pub struct LiveStory {
     /// States of the servers before these.
     before_outlines: BTreeMap<String, ServerState>,
     faults: Vec<Fault>,
+    /// The servers whose disks were made to stall.
+    stalled: Vec<String>,
     quorums: Vec<Quorum>,
-    /// Numbers of the changes and of the servers' events from which the quorums were derived.
-    quorums_from: (usize, usize),
+    /// Time of the run up to which they are known, in microseconds since its start.
+    pub observed_us: u64,
     /// The events that are worth a line, however old they are.
     lines: Vec<Line>,
 }
@@ -82,8 +85,9 @@ impl LiveStory {
             outlines: VecDeque::new(),
             before_outlines: BTreeMap::new(),
             faults: Vec::new(),
+            stalled: Vec::new(),
             quorums: Vec::new(),
-            quorums_from: (0, 0),
+            observed_us: 0,
             lines: Vec::new(),
         }
     }
@@ -109,6 +113,7 @@ impl LiveStory {
 
         // Faults and requests come first, so that at equal times they precede their effects.
         self.read_record(run);
+        self.observe(run);
         self.untold.extend(steps);
         self.untold.sort_by_key(|event| event.at);
 
@@ -185,19 +190,60 @@ impl LiveStory {
         let faults = changes.filter(|change| !change.is_start());
         self.untold.extend(faults.map(events::change_event));
         self.changes_read = record.changes.len();
+    }
 
-        let windows = fault_windows(&record);
+    /// Analyses the newest part of a run again, because later signs may show that a silence was an outage.
+    fn observe(&mut self, run: &Recording) {
+        let ongoing = self
+            .quorums
+            .last()
+            .and_then(|quorum| quorum.outage.as_ref());
+        let unsettled_us = ongoing
+            .map_or(self.observed_us, |(from, _)| *from)
+            .saturating_sub(UNSETTLED_US);
+        let record = {
+            let record = run.record();
+            record.since(record.start_us + unsettled_us.saturating_sub(UNSETTLED_US))
+        };
+        self.observed_us = record.since_start(record.end_us);
+
+        let analysis = Analysis::of(&record);
+        let windows = &analysis.fault_windows;
         self.faults = windows
             .iter()
             .map(|window| events::fault(&record, window))
             .collect();
+        let stalls = windows
+            .iter()
+            .filter(|window| window.change.is_stall() && window.is_open(&record));
+        self.stalled = stalls
+            .filter_map(|window| Some(window.change.server?.to_string()))
+            .collect();
 
-        let sources = (record.changes.len(), record.monitoring.events.len());
-        if sources != self.quorums_from {
-            self.quorums_from = sources;
-            let leaderships = leaderships(&timelines(&record));
-            self.quorums = Conditions::new(&record, &leaderships, &windows).quorums();
+        let quorums = analysis.quorums(&record);
+        let settled = quorums.partition_point(|quorum| quorum.from <= unsettled_us);
+        self.quorums.retain(|quorum| quorum.from < unsettled_us);
+        for quorum in quorums.into_iter().skip(settled.saturating_sub(1)) {
+            let from = quorum.from.max(unsettled_us);
+            Quorum { from, ..quorum }.add_to(&mut self.quorums);
         }
+    }
+
+    /// Returns why a new entry could not be committed now, if that is known. An idle cluster does not show stalled disks.
+    pub fn why_nothing_commits(&self) -> Option<String> {
+        let quorum = self.quorums.last()?;
+        let Some(spare) = quorum.tolerates else {
+            return Some("no leader works, and only a leader can change them".into());
+        };
+        let is_stalled =
+            |voter: &&String| !quorum.unable.contains_key(*voter) && self.stalled.contains(voter);
+        let stalled: Vec<_> = quorum.voters.iter().filter(is_stalled).cloned().collect();
+        (stalled.len() > spare).then(|| {
+            format!(
+                "with the stalled disk of {}, no majority can store an entry. Heal first",
+                enumerated(stalled)
+            )
+        })
     }
 
     /// Returns the lines about the events after the first `known` ones.

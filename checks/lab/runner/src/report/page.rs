@@ -8,9 +8,10 @@ use raftlab_workload::operation::Outcome;
 
 use super::charts::curves;
 use super::events::{Timeline, events, fault};
-use super::followed::results;
 use super::text::Section;
-use super::{Replay, Report};
+use super::{Report, repetition};
+use crate::judge::Replay;
+use crate::judge::verdict::results;
 
 /// Maximum number of events. In a longer list, only elections, faults, truncations and requests stay.
 const EVENTS_MAX: usize = 2000;
@@ -50,7 +51,7 @@ impl Report {
             in_flight: Vec::new(),
             events,
             faults: windows.map(|window| fault(&self.record, window)).collect(),
-            quorums: self.analysis.conditions(&self.record).quorums(),
+            quorums: self.analysis.quorums(&self.record),
             curves: curves(&self.record),
             notes: notes(self),
             details: details(self),
@@ -70,6 +71,19 @@ impl Report {
             stream.notes.push(note.to_string());
         }
         stream
+    }
+
+    /// Returns the command that repeats a run, or a scenario with the actions of a person.
+    pub fn repetition(&self) -> Vec<String> {
+        if self.record.setup.scenario.is_some() {
+            return vec![self.record.setup.rerun()];
+        }
+        let mut lines = repetition::repetition(&self.record, &self.analysis);
+        lines.insert(
+            0,
+            "# Save this as a file, and give it to `raftlab run`.".into(),
+        );
+        lines
     }
 }
 
@@ -125,17 +139,6 @@ impl Heading {
             about: rest.replace("\n\n", " ").replace('\n', " "),
         }
     }
-}
-
-/// Returns the command that repeats a run, or a scenario with the actions of a person.
-fn repetition(report: &Report) -> Vec<String> {
-    let Some(mut scenario) = report.record.repetition() else {
-        return vec![report.record.setup.rerun()];
-    };
-    let advice =
-        "# Save this as a file, and give it to `raftlab run`. Other servers may lead then.";
-    scenario.insert(0, advice.into());
-    scenario
 }
 
 /// Returns remarks on what the story leaves out, and on where it comes from.
@@ -260,7 +263,7 @@ fn details(report: &Report) -> Vec<Detail> {
         Detail::new("Checks of this run", report.section(Section::Checks)),
         Detail::new("Replay of the servers' journals", replay),
         Detail::new("Evidence", evidence),
-        Detail::new("Repeat it", repetition(report)),
+        Detail::new("Repeat it", report.repetition()),
     ];
     details.retain(|detail| !detail.lines.is_empty());
     details

@@ -8,9 +8,8 @@ use raftlab_viewer::decision::Subject;
 use raftlab_viewer::stream::{Event, Kind, ServerState};
 use raftlab_workload::operation::{Operation, Outcome};
 
-use super::failovers::Failover;
-use super::phases;
-use super::{Check, Report};
+use super::Report;
+use crate::judge::{Check, Failover, phases};
 use crate::monitoring::EventLine;
 use crate::record::Record;
 use crate::table::{NONE, Table};
@@ -285,10 +284,6 @@ impl Report {
     fn leader_changes(&self) -> Vec<String> {
         let failovers = &self.analysis.failovers;
         let column = |cell: fn(&Failover) -> String| failovers.iter().map(cell);
-        let next_leader = |failover: &Failover| match &failover.next {
-            Some(next) => format!("{}@{}", next.server, next.term),
-            None => "none".into(),
-        };
 
         let mut table = Table::default();
         table.figures(
@@ -299,10 +294,13 @@ impl Report {
             "leader",
             column(|failover| format!("{}@{}", failover.server, failover.term)),
         );
-        table.words("next", column(next_leader));
+        table.words(
+            "next",
+            column(|failover| format!("{}@{}", failover.next.server, failover.next.term)),
+        );
         table.figures(
             "after",
-            column(|failover| cell(failover.took_us().filter(|us| *us > 0).map(duration))),
+            column(|failover| cell(Some(failover.took_us()).filter(|us| *us > 0).map(duration))),
         );
         table.words("cause", column(|failover| failover.cause.clone()));
         table.lines()
@@ -321,7 +319,7 @@ impl Report {
             "length",
             outages.clone().map(|outage| duration(outage.span.us())),
         );
-        table.words("cause", outages.map(|outage| outage.why(&self.record)));
+        table.words("cause", outages.map(|outage| outage.why.clone()));
         table.lines()
     }
 

@@ -1,7 +1,8 @@
 //! What happens while virtual time passes: clients receive responses, servers are sampled, and events are recorded.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::Ordering;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use raftlab_api::event::EventKind;
 use raftlab_api::peers::server_name;
@@ -12,13 +13,22 @@ use raftlab_sim::{ClientId, ClientResponse, FinishedRequest, Simulation, Violati
 use raftlab_workload::operation::Outcome;
 
 use super::clients::RunningLoad;
-use super::spec::Settings;
+use super::journals::Inputs;
 use super::workers::{outcome, reason};
-use super::{Inputs, Limits};
 use crate::backend::Request;
-use crate::monitoring::{EventLine, Sample};
+use crate::monitoring::{EventLine, SAMPLES_EVERY_US, Sample};
 use crate::record::{Fact, Samples, ServerFailure};
-use crate::recording::{Recording, SAMPLES_EVERY_US};
+use crate::recording::Recording;
+use crate::spec::Settings;
+
+/// Limits of a simulation whose scenario may be hostile.
+#[derive(Clone, Debug)]
+pub struct Limits {
+    /// Maximum [work](Simulation::work) of the simulator, and maximum size of the journals.
+    pub steps_max: u64,
+    /// Flag that stops the simulation when another thread sets it.
+    pub cancel: Arc<AtomicBool>,
+}
 
 /// A simulation and its clients.
 #[derive(Debug)]
@@ -145,14 +155,10 @@ impl Inner {
             let server = self.simulation.server(name);
             let sample = match server.and_then(|server| server.metrics(now)) {
                 None => Sample::silent(run.now(), name.to_string()),
-                Some(metrics) if samples == Samples::All => {
-                    let sample = Sample::of_metrics(run.now(), &metrics);
+                Some(metrics) => {
+                    let sample = Sample::of(run.now(), metrics.document(), "");
                     self.last_metrics.insert(name, metrics);
                     sample
-                }
-                Some(metrics) => {
-                    let no_metrics_page = "";
-                    Sample::of(run.now(), metrics.document(), no_metrics_page)
                 }
             };
             run.add(Fact::Sample(Box::new(sample)));

@@ -3,58 +3,14 @@
 use std::sync::Arc;
 
 use raftlab_actors::{HostBug, Weakening};
-use raftlab_common::Failure;
 use raftlab_core::{Body, Message, Raft, Role, ServerId, Write};
 use raftlab_replica::replica::Request;
 use raftlab_replica::store::Command;
 use raftlab_sim::{Flaw, HostBugs, Simulation};
-use raftlab_traces::gallery::Counterexample;
 
 /// The program around a simulated Raft core, with this bug injected.
 #[derive(Clone, Copy, Debug)]
 struct BuggyHost(HostBug);
-
-/// Returns why simulated servers cannot have this bug, or `None` if they can.
-pub fn why_impossible(weakening: Weakening) -> Option<&'static str> {
-    let Weakening::HostBug(bug) = weakening else {
-        return None;
-    };
-    match bug {
-        HostBug::RestartAppliesLog | HostBug::RewriteAfterError => {
-            Some("the bug is inside the core, where no rule can be disabled to cause it")
-        }
-        HostBug::AnswersBeforeApply => {
-            Some("the bug is between core and state machine, inside a real replica")
-        }
-        HostBug::EffectsOutliveApplied
-        | HostBug::ApplyErrorSwallowed
-        | HostBug::CommittedTakenForApplied
-        | HostBug::SnapshotWithoutSessions => {
-            Some("the bug is in the model's state machine, and real replicas have their own")
-        }
-        HostBug::CompactedBeforeSnapshot => {
-            Some("the bug leaves a disk state that a real log cannot represent")
-        }
-        _ => None,
-    }
-}
-
-/// Returns the disabled rule or injected bug of a counterexample, for use in the simulator.
-///
-/// # Errors
-///
-/// If the simulator cannot reproduce the bug.
-pub fn simulated(counterexample: &Counterexample) -> Result<Weakening, Failure> {
-    let Counterexample {
-        name, weakening, ..
-    } = *counterexample;
-    match why_impossible(weakening) {
-        None => Ok(weakening),
-        Some(why) => Err(Failure::usage(format!(
-            "{name} is not simulated: {why}; see `check weaken {name}`"
-        ))),
-    }
-}
 
 /// Gives all servers of a simulation a defect.
 pub fn weaken(simulation: Simulation, weakening: Option<Weakening>) -> Simulation {

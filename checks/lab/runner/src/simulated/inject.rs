@@ -3,11 +3,9 @@
 use raftlab_api::chaos::Damage;
 use raftlab_api::chaos::{Direction, DiskFault, LinkFault};
 use raftlab_common::{Failure, micros};
-use raftlab_core::{ServerId, Span};
+use raftlab_core::{Change, ServerId, Span};
 use raftlab_scenario::{DataFault, Injection, Proposal};
-use raftlab_sim::{ClientId, JoinMode, Simulation};
-
-use super::change_request;
+use raftlab_sim::{ClientId, ClientRequest, JoinMode, Simulation};
 
 /// Timeout of a membership change whose outcome is ignored.
 const PROPOSAL_TIMEOUT: Span = Span(1_000_000);
@@ -77,6 +75,18 @@ fn set_link(simulation: &mut Simulation, from: ServerId, to: ServerId, fault: Li
             ..LinkFault::default()
         };
         receiver.links.set(from, Direction::In, only_cut);
+    }
+}
+
+/// Returns the request for a proposal.
+pub fn change_request(proposal: Proposal) -> ClientRequest {
+    match proposal {
+        Proposal::Add(server) => ClientRequest::Change(Change::AddLearner(server)),
+        Proposal::Promote(server) => ClientRequest::Change(Change::Promote(server)),
+        Proposal::Demote(server) => ClientRequest::Change(Change::Demote(server)),
+        Proposal::Remove(server) => ClientRequest::Change(Change::Remove(server)),
+        Proposal::ForceRemove(server) => ClientRequest::ForceRemoval(server),
+        Proposal::MoveLeader(server) => ClientRequest::Transfer(server),
     }
 }
 

@@ -56,6 +56,12 @@ struct FileObserver {
     recorder: journal::Recorder,
 }
 
+impl Default for Inputs {
+    fn default() -> Inputs {
+        Inputs::Memory(Recorder::default())
+    }
+}
+
 impl Inputs {
     /// Returns inputs that go to files in this directory.
     pub fn files(dir: &Path) -> Inputs {
@@ -77,9 +83,9 @@ impl Inputs {
     }
 
     /// Ends the journals, and returns them. Fails if a file could not be written.
-    pub(super) fn finish(&self) -> Result<crate::Journals, Failure> {
+    pub(super) fn finish(&self) -> Result<crate::record::Journals, Failure> {
         let journals = match self {
-            Inputs::Dropped => return Ok(crate::Journals::None),
+            Inputs::Dropped => return Ok(crate::record::Journals::None),
             Inputs::Memory(recorder) => recorder.take(),
             Inputs::Files(files) => {
                 let mut files = files.lock();
@@ -92,7 +98,7 @@ impl Inputs {
                 Journals::Directory(files.dir.clone())
             }
         };
-        Ok(crate::Journals::Inputs(journals))
+        Ok(crate::record::Journals::Inputs(journals))
     }
 }
 

@@ -120,10 +120,8 @@ pub fn figures(report: &Report) -> Vec<Figure> {
     let leaderless = Amount::Time(analysis.longest_outage_us());
 
     let truncations = record.monitoring.events.iter().filter_map(truncation);
-    let fsyncs = analysis
-        .servers
-        .iter()
-        .filter_map(|server| server.fsync_max_us);
+    let samples = record.monitoring.samples.iter();
+    let fsyncs = samples.filter_map(|sample| sample.fsync_slowest_us);
 
     // The clause is the figure's wording in the summary, where the value replaces `{}`. A figure with an empty clause
     // appears only in the table.
@@ -185,9 +183,9 @@ fn unplanned_leader_changes(report: &Report) -> Amount {
     let is_transfer = |term| {
         events
             .iter()
-            .any(|line| line.is_transfer() && line.event.term == term)
+            .any(|line| line.event.is_transfer() && line.event.term == term)
     };
-    let leaderships = report.analysis.leaderships.iter();
+    let leaderships = report.analysis.timeline.leaderships.iter();
     let elected = leaderships.filter(|leadership| !is_transfer(leadership.term));
     Amount::Few(elected.skip(1).count() as u64)
 }
@@ -204,7 +202,7 @@ fn last_term(report: &Report) -> Amount {
 
 /// Returns the share of the time since the first election in which the cluster had a working leader.
 fn share_with_leader(report: &Report) -> Amount {
-    let Some(first) = report.analysis.leaderships.first() else {
+    let Some(first) = report.analysis.timeline.leaderships.first() else {
         return Amount::Missing;
     };
     let since_first_us = report

@@ -128,8 +128,6 @@ async fn reply_to(
     context.is_taken_over.send_replace(true);
     cluster.run.take_over();
 
-    cluster.run.add_line(&command);
-
     // The reply says which server the word `leader` stood for, as in "killed n2 (the leader)".
     let leader = resolve_targets(cluster, &mut command).await?;
 
@@ -260,8 +258,7 @@ async fn report_load(
     client: &ReplySender,
 ) -> Result<Reply, Failure> {
     let (listener, mut seconds) = mpsc::unbounded_channel::<Second>();
-    act::start_load(
-        cluster,
+    cluster.start_load(
         load,
         Box::new(move |second| _ = listener.send(second.clone())),
     )?;

@@ -14,8 +14,8 @@ use raftlab_scenario::{Fault, Target};
 
 use futures_util::future::join_all;
 use raftlab_runner::backend::{Lifecycle, Monitor};
+use raftlab_runner::monitoring::SAMPLES_EVERY_US;
 use raftlab_runner::record::{Change, ChangeKind, Fact, ServerFailure};
-use raftlab_runner::recording::SAMPLES_EVERY_US;
 
 use super::Processes;
 use super::incarnation::{self, Incarnation};

@@ -341,10 +341,21 @@ pub async fn change<S: System<Client = Client>>(
     match S::client(&processes.endpoints(), options) {
         Ok(mut client) => {
             let is_change = true;
-            written(client.request(request, is_change).await.map(drop))
+            let (outcome, reason) = written(client.request(request, is_change).await.map(drop));
+            (outcome, reason.map(|reason| with_names(processes, reason)))
         }
         Err(failure) => (Outcome::Failed, Some(failure.message)),
     }
+}
+
+/// Replaces the addresses of servers in a message by their names.
+fn with_names<S: System>(processes: &Processes<S>, mut message: String) -> String {
+    for (name, server) in processes.servers().iter() {
+        for address in [server.http, server.peer] {
+            message = message.replace(&address.to_string(), &name.to_string());
+        }
+    }
+    message
 }
 
 /// Returns the HTTP request for a proposal. A forced removal is a fault, so it carries the token.
@@ -429,20 +440,23 @@ async fn set_link(
 async fn heal(processes: &Processes<Udp>) -> Result<(), Failure> {
     processes.system.links.lock().heal();
     processes.system.clocks.lock().clear();
+    // A server that does not confirm it must not keep the others from being healed.
+    let mut result = Ok(());
     for server in processes.run.servers() {
-        nemesis::detach_tracer(processes, server).await;
-        let is_up = processes.is_up(server);
-        let healed = if is_up {
-            tell(processes, server, &ChaosRequest::Heal).await
-        } else {
-            Ok(())
-        };
-        // If the server could not be told, remove the file with its disk faults instead. This is also needed for a
-        // running server whose disk stalls during its start, because it does not answer yet.
-        if healed.is_err() || !is_up {
-            disks::heal(&processes.server(server)?.log_dir(Udp::LOG_DIR))?;
-        }
-        healed?;
+        result = result.and(heal_server(processes, server).await);
+    }
+    result
+}
+
+async fn heal_server(processes: &Processes<Udp>, server: ServerId) -> Result<(), Failure> {
+    nemesis::detach_tracer(processes, server).await;
+    if processes.is_up(server) && tell(processes, server, &ChaosRequest::Heal).await.is_ok() {
+        return Ok(());
+    }
+    // A server whose disk stalls during its start answers only when the file with that fault is gone.
+    disks::heal(&processes.server(server)?.log_dir(Udp::LOG_DIR))?;
+    if processes.is_up(server) {
+        tell(processes, server, &ChaosRequest::Heal).await?;
     }
     Ok(())
 }

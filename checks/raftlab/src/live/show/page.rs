@@ -26,7 +26,6 @@ use raftlab_common::{Failure, Verdict, os};
 use raftlab_course::Refused;
 use raftlab_runner::backend::Process;
 use raftlab_runner::cluster::Cluster;
-use raftlab_runner::record::Story;
 use raftlab_scenario::{Command, Fault, Member, Operate, Proposal, SERVERS_MAX, Target};
 use raftlab_server::http::guard::Access;
 use raftlab_terminal::console::open_for_person;
@@ -54,16 +53,16 @@ struct News {
     told: usize,
     /// The new events that are worth a line, each with its time and in the words of the terminal.
     lines: Vec<(u64, String)>,
-    /// True unless a story is being told.
-    is_users_turn: bool,
+    /// Time up to which the cluster was observed.
+    now: u64,
+    /// Time from which the cluster is the person's. `None` while a story is being told.
+    users_turn_from: Option<u64>,
     /// All captions, each with its time.
     captions: Vec<(u64, String)>,
     /// The process of each server, by its name.
     processes: BTreeMap<String, Process>,
     /// Highest number that a client has tried to write, or 0.
     last_value: u32,
-    /// A sentence about the present outage and its cause, if it is a long one.
-    outage: Option<String>,
     /// Result of the run, once it has ended.
     ended: Option<Ending>,
 }
@@ -131,16 +130,15 @@ async fn news(State(show): State<Arc<Show>>, Segment(known): Segment<usize>, uri
         let captions = show.captions.lock().clone();
         let lines = story.lines_after(known).iter();
         let lines = lines.map(|line| (line.at_us, line.text.clone()));
-        let is_users_turn = show.cluster().run.record().story != Some(Story::Begun);
         Ok(News {
             lines: lines.collect(),
-            is_users_turn,
+            now: story.observed_us,
+            users_turn_from: show.users_turn_from(),
             stream: story.stream(known),
             told: story.told(),
             captions,
             processes: processes(show.cluster()),
             last_value: last_value(show.cluster()),
-            outage: show.outage(),
             ended: ended.map(Ending::of),
         })
     })
@@ -171,14 +169,14 @@ fn last_value(cluster: &Cluster) -> u32 {
 /// Carries out the line of a button, exactly as `raftlab do` would.
 async fn command(State(show): State<Arc<Show>>, line: String) -> Response {
     let command = button_command(&line);
-    let is_change = matches!(command, Ok(Command::Member(_)));
-    let lacks_leader = is_change && show.cluster().look().await.of_leader().is_none();
     blocking(move || {
         let command = command?;
-        if lacks_leader {
-            return Err(Refused::new(
-                "No server leads, and only a leader can change the membership.",
-            ));
+        if matches!(command, Command::Member(_))
+            && let Some(why) = show.story().map_err(Refused::new)?.why_nothing_commits()
+        {
+            return Err(Refused::new(format!(
+                "The members cannot change now: {why}."
+            )));
         }
         // `remove` would repeat a refused request for a long time.
         if let Command::Member(Member::Remove(Target::Server(server))) = command {
@@ -202,19 +200,9 @@ fn send(show: &Show, command: &Command) -> Result<Option<Reply>, Refused> {
         return Ok(None);
     }
     match replies.receive()? {
-        Reply::Refused { message, .. } => Err(Refused::new(with_names(message, show.cluster()))),
+        Reply::Refused { message, .. } => Err(Refused::new(message)),
         reply => Ok(Some(reply)),
     }
-}
-
-/// Replaces the address of each server in a message by its name.
-fn with_names(mut message: String, cluster: &Cluster) -> String {
-    for (server, address) in &cluster.run.record().servers {
-        if let Some(address) = address {
-            message = message.replace(&address.to_string(), &server.to_string());
-        }
-    }
-    message
 }
 
 /// Parses a line, and refuses it unless a button of the page sends such a command. None of the allowed commands
@@ -245,7 +233,10 @@ fn button_command(line: &str) -> Result<Command, Refused> {
                 "The page starts at most {SERVERS_MAX} servers."
             )));
         }
-        Command::Member(member) => matches!(member, Member::Add(_) | Member::Remove(_)),
+        Command::Member(member) => matches!(
+            member,
+            Member::Add(_) | Member::Promote(_) | Member::Remove(_)
+        ),
         // The page uses a single key, and writes only numbers to it.
         Command::Operate(Operate { key, action, .. }) if key == KEY => match action {
             Action::Put(value) => value.parse::<u64>().is_ok(),

@@ -4,34 +4,17 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use raftlab_common::Verdict;
 use raftlab_core::ServerId;
-use raftlab_judge::history::{self, HistoryReport, LoggedWrite, OtherClients};
-use raftlab_judge::journals::{self, Events, Figures, FindingKind, Options, Outages};
+use raftlab_judge::clients::{self, HistoryReport, OtherClients};
+use raftlab_judge::journals::{self, FindingKind, Options, Outages};
 use raftlab_judge::linearizable::Limits;
 use raftlab_scenario::{Fault, KEY_PREFIX};
 use raftlab_workload::operation::{Action, Operation};
 
-use super::{Check, CheckResult, counters, observed};
-use crate::cluster::measure;
+use super::check::{Check, CheckResult};
+use super::replayed::Replay;
+use super::{counters, disk_logs};
 use crate::record::fault_windows::fault_windows;
-use crate::record::{Journals, Record};
-use crate::simulated::spec;
-
-/// Result of replaying the journals through the core, or of checking the logs of another system's servers.
-#[derive(Clone, Debug, Default, PartialEq)]
-pub struct Replay {
-    /// Results of the checks: of the journals as a whole, and of each property that was evaluated.
-    pub checks: Vec<CheckResult>,
-    /// Details for people: a summary, every finding, and the properties that were never evaluated.
-    pub details: Vec<String>,
-    /// Terms, applied entries and advances of commitIndex.
-    pub figures: Figures,
-    /// Events for the viewer.
-    pub events: Events,
-    /// Committed writes to the keys that other clients may write. `None` if the journals could not be read to their end.
-    pub writes: Option<Vec<LoggedWrite>>,
-    /// [Fingerprints](journals::write_fingerprint) of the writes in the committed log at the end of the run, if that is known.
-    pub surviving_writes: Option<Vec<u64>>,
-}
+use crate::record::{Journals, Record, measured};
 
 impl Replay {
     /// Checks the journals of a run. Returns `None` if there are none.
@@ -39,7 +22,7 @@ impl Replay {
         match journals {
             Journals::None => None,
             Journals::Inputs(inputs) => Some(Replay::of(journals::judge(inputs, options))),
-            Journals::Disks(logs) => Some(observed::check(record, logs, &options.keys)),
+            Journals::Disks(logs) => Some(disk_logs::check(record, logs, &options.keys)),
         }
     }
 
@@ -76,30 +59,6 @@ impl Replay {
             writes: report.writes,
             surviving_writes: report.surviving_writes,
         }
-    }
-
-    /// Returns whether a property was violated.
-    pub(super) fn is_violated(&self) -> bool {
-        self.checks
-            .iter()
-            .any(|result| result.verdict == Verdict::Violated)
-    }
-
-    /// Returns the failed check if the replay has ended early, at a journal that is unusable or that the core does not follow.
-    pub fn obstacle(&self) -> Option<&CheckResult> {
-        let mut checks = self.checks.iter();
-        checks.rfind(|result| {
-            result.check == Check::Journals && !result.is_good() && self.writes.is_none()
-        })
-    }
-
-    /// Returns whether the replay ended early, because a journal is missing or damaged.
-    pub fn is_cut_short(&self) -> bool {
-        let has_error = self
-            .checks
-            .iter()
-            .any(|result| result.verdict == Verdict::Error);
-        has_error && !self.is_violated()
     }
 }
 
@@ -139,10 +98,9 @@ pub fn options(record: &Record) -> Options {
 }
 
 /// Returns the [`options`] that do not depend on the clients' history, which can be long.
-pub(super) fn options_without_keys(record: &Record) -> Options {
-    let flags = &record.setup.flags;
-    let mut options = Options::weakened(spec::weakening(flags));
-    options.sessions_max = spec::sessions_max(flags);
+pub(crate) fn options_without_keys(record: &Record) -> Options {
+    let mut options = Options::weakened(record.given.weakening);
+    options.sessions_max = record.given.sessions_max;
     options.is_running = !record.is_ended();
     options.starts = certain_starts(record);
     options.outages = outages(record);
@@ -210,7 +168,7 @@ fn shared_keys(record: &Record) -> BTreeSet<String> {
     let is_simulated = record.setup.is_simulated();
     let keys = record.history.iter().map(|operation| &operation.key);
     let shared: BTreeSet<_> = keys
-        .filter(|key| !is_simulated || key.starts_with(measure::KEY_PREFIX))
+        .filter(|key| !is_simulated || key.starts_with(measured::KEY_PREFIX))
         .collect();
     shared.into_iter().cloned().collect()
 }
@@ -232,5 +190,5 @@ pub fn history(record: &Record, replay: Option<&Replay>) -> HistoryReport {
         log: replay.and_then(|replay| replay.writes.as_deref()),
         is_unique: &is_unique,
     };
-    history::judge(record.history.clone(), &others, Limits::default())
+    clients::judge(record.history.clone(), &others, Limits::default())
 }

@@ -1,8 +1,8 @@
-//! Settings of simulated servers from the flags of `raftlab-server`.
+//! What the flags of `raftlab-server` mean: to the simulator, and to the judge of a run.
 
 use std::num::{NonZero, NonZeroUsize};
 
-use raftlab_actors::Weakening;
+use raftlab_actors::{HostBug, Weakening};
 use raftlab_api::protocol::{FLAGS, Protocol, parse};
 use raftlab_common::suggest::similar;
 use raftlab_common::{Failure, duration, micros, size, switch};
@@ -11,15 +11,10 @@ use raftlab_replica::network::wire;
 use raftlab_replica::replica::ReplicaLimits;
 use raftlab_replica::store::SESSIONS_MAX;
 use raftlab_sim::{Bandwidth, Durations, Latency, Spec};
-use raftlab_traces::gallery;
-
-use crate::simulated::host_bugs::simulated;
+use raftlab_traces::gallery::{self, Counterexample};
 
 /// Length of a log segment in bytes: short, so that logs have many.
 const SEGMENT_BYTES: u64 = 64 << 10;
-
-/// Default of `--election-timeout`, in microseconds.
-const ELECTION_TIMEOUT_US: u64 = 1_000_000;
 
 /// Flag that disables a rule of Raft. Only simulated servers have it.
 pub const WITHOUT: &str = "--without";
@@ -43,27 +38,107 @@ pub fn without(flags: &[String]) -> Result<(Option<Weakening>, Vec<String>), Fai
     Ok((Some(weakening), other_flags))
 }
 
-/// Returns the rule that valid flags disable, if any.
-pub fn weakening(flags: &[String]) -> Option<Weakening> {
-    let (weakening, _) = without(flags).ok()?;
-    weakening
+/// Returns why simulated servers cannot have this bug, or `None` if they can.
+pub fn why_impossible(weakening: Weakening) -> Option<&'static str> {
+    let Weakening::HostBug(bug) = weakening else {
+        return None;
+    };
+    match bug {
+        HostBug::RestartAppliesLog | HostBug::RewriteAfterError => {
+            Some("the bug is inside the core, where no rule can be disabled to cause it")
+        }
+        HostBug::AnswersBeforeApply => {
+            Some("the bug is between core and state machine, inside a real replica")
+        }
+        HostBug::EffectsOutliveApplied
+        | HostBug::ApplyErrorSwallowed
+        | HostBug::CommittedTakenForApplied
+        | HostBug::SnapshotWithoutSessions => {
+            Some("the bug is in the model's state machine, and real replicas have their own")
+        }
+        HostBug::CompactedBeforeSnapshot => {
+            Some("the bug leaves a disk state that a real log cannot represent")
+        }
+        _ => None,
+    }
 }
 
-/// Returns the maximum number of sessions in the flags of simulated servers. Returns `None` for the flags of others.
-pub fn sessions_max(flags: &[String]) -> Option<NonZeroUsize> {
-    let (_, flags) = without(flags).ok()?;
-    Some(settings(&flags).ok()?.spec.sessions_max)
+/// Returns the disabled rule or injected bug of a counterexample, for use in the simulator.
+///
+/// # Errors
+///
+/// If the simulator cannot reproduce the bug.
+pub fn simulated(counterexample: &Counterexample) -> Result<Weakening, Failure> {
+    let Counterexample {
+        name, weakening, ..
+    } = *counterexample;
+    match why_impossible(weakening) {
+        None => Ok(weakening),
+        Some(why) => Err(Failure::usage(format!(
+            "{name} is not simulated: {why}; see `check weaken {name}`"
+        ))),
+    }
 }
 
-/// Returns the election timeout in the flags of any system's servers, or the default, in microseconds.
-pub(crate) fn election_timeout_us(flags: &[String]) -> u64 {
-    let words: Vec<&str> = flags.iter().flat_map(|flag| flag.split('=')).collect();
-    let given = words
-        .windows(2)
-        .rfind(|pair| pair[0] == "--election-timeout");
-    given
-        .and_then(|pair| duration(pair[1]).ok())
-        .map_or(ELECTION_TIMEOUT_US, micros)
+/// What the judge of a run must know of its servers' first flags.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct Given {
+    /// The rule that is disabled, or the bug that is injected.
+    pub weakening: Option<Weakening>,
+    /// Maximum number of sessions of simulated servers. `None` for the flags of others.
+    pub sessions_max: Option<NonZeroUsize>,
+    /// True if reads rely on leases.
+    pub has_leases: bool,
+}
+
+/// The timers of any system's servers, in microseconds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Timing {
+    /// Minimum election timeout.
+    pub election_us: u64,
+    /// Time between two heartbeats.
+    pub heartbeat_us: u64,
+}
+
+impl Given {
+    /// Reads valid flags.
+    pub fn of(flags: &[String]) -> Given {
+        let (weakening, others) = without(flags).unwrap_or_default();
+        Given {
+            weakening,
+            sessions_max: settings(&others)
+                .ok()
+                .map(|settings| settings.spec.sessions_max),
+            has_leases: flags.iter().any(|flag| flag.ends_with("lease")),
+        }
+    }
+}
+
+impl Timing {
+    /// The timers without any flag.
+    pub const DEFAULT: Timing = Timing {
+        election_us: 1_000_000,
+        heartbeat_us: 100_000,
+    };
+
+    /// Returns the timers after these flags have replaced earlier ones.
+    #[must_use]
+    pub fn with(self, flags: &[String]) -> Timing {
+        let words: Vec<&str> = flags.iter().flat_map(|flag| flag.split('=')).collect();
+        let given = |name: &str| {
+            let [_, value] = words.array_windows().rfind(|[flag, _]| *flag == name)?;
+            duration(value).ok().map(micros)
+        };
+        Timing {
+            election_us: given("--election-timeout").unwrap_or(self.election_us),
+            heartbeat_us: given("--heartbeat-interval").unwrap_or(self.heartbeat_us),
+        }
+    }
+
+    /// Returns the longest wait that cannot start an election: a vote needs two messages and a write within one timeout.
+    pub fn margin_us(self) -> u64 {
+        self.election_us / 3
+    }
 }
 
 /// Settings of a simulation.

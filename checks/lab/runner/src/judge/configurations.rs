@@ -8,6 +8,7 @@ use std::fmt;
 use raftlab_api::event::{Event, EventKind};
 use serde::Serialize;
 
+use crate::monitoring::EventLine;
 use crate::record::Record;
 
 /// The members of a cluster, by name.
@@ -110,33 +111,36 @@ impl fmt::Display for Members {
     }
 }
 
-/// Returns all configurations, ordered by index. The initial one comes from samples, the others from events.
+/// Returns all configurations, ordered by index.
 pub fn configurations(record: &Record) -> Vec<Configuration> {
     let mut all: Vec<Configuration> = Vec::new();
-    let mut add_if_new = |members: Members, at_us| {
+    for &EventLine {
+        at_us, ref event, ..
+    } in &record.monitoring.events
+    {
         // A server that has yet to join knows no voters.
-        let is_new = all.iter().all(|known| known.members != members);
-        if is_new && !members.voters.is_empty() {
-            all.push(Configuration { members, at_us });
-        }
-    };
-
-    // A sample lists only voters, so it cannot describe a later configuration, which may have learners.
+        let members = Members::of(event).filter(|members| !members.voters.is_empty());
+        let new = members.filter(|new| all.iter().all(|known| known.members != *new));
+        all.extend(new.map(|members| Configuration { members, at_us }));
+    }
+    // Initial voters have no event. They differ between servers only after `edit-cluster`.
     for sample in &record.monitoring.samples {
-        if sample.config_index == Some(0)
-            && let Some(voters) = &sample.voters
+        let voters = sample.voters.clone().unwrap_or_default();
+        let is_other = all.iter().all(|known| known.members.voters != voters);
+        if !voters.is_empty()
+            && (is_other || all.iter().all(|known| known.members.since != Some(0)))
         {
-            let mut members = Members::initial(voters);
-            members.since = Some(0);
-            add_if_new(members, sample.at_us);
+            let members = Members {
+                voters,
+                learners: Vec::new(),
+                since: Some(0),
+            };
+            all.push(Configuration {
+                members,
+                at_us: sample.at_us,
+            });
         }
     }
-    for line in &record.monitoring.events {
-        if let Some(members) = Members::of(&line.event) {
-            add_if_new(members, line.at_us);
-        }
-    }
-
     all.sort_by_key(|configuration| (configuration.members.since, configuration.at_us));
 
     // A snapshot repeats the configuration under its own index, which is no change.

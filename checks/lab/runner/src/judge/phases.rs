@@ -98,8 +98,8 @@ pub fn phases(record: &Record, leaderships: &[Leadership]) -> Vec<Phase> {
         phases.push(Phase {
             name: name.clone(),
             span,
-            observed_us: record
-                .observed_parts(span)
+            observed_us: span
+                .without(&record.gaps)
                 .iter()
                 .map(|part| part.us())
                 .sum(),

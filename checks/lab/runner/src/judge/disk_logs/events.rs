@@ -121,7 +121,7 @@ fn reported_event(line: &EventLine, logs: &Logs) -> Option<Event> {
     let reason = explain(line);
 
     Some(Event {
-        mark: (line.role() == Some(Role::Leader)).then_some(Mark::Election),
+        mark: (line.event.role() == Some(Role::Leader)).then_some(Mark::Election),
         ..event(line.at_us, kind, server, label, reason.as_slice())
     })
 }
@@ -285,9 +285,9 @@ impl Cursor<'_> {
         let lines = &lines[..lines.partition_point(|line| line.at_us <= at_us)];
         let role_change = lines
             .iter()
-            .rfind(|line| line.event.server == *self.server && line.role().is_some());
+            .rfind(|line| line.event.server == *self.server && line.event.role().is_some());
         let (role, term, leader) = match role_change {
-            Some(line) if line.at_us > sample.at_us => (line.role()?, line.event.term, None),
+            Some(line) if line.at_us > sample.at_us => (line.event.role()?, line.event.term, None),
             _ => (sample.role?, sample.term?, sample.leader.clone()),
         };
 

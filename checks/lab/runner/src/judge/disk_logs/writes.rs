@@ -5,9 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use raftlab_judge::history::LoggedWrite;
 use raftlab_workload::operation::abridged;
 
+use crate::monitoring::SAMPLES_EVERY_US;
 use crate::record::Record;
 use crate::record::disk_log::{DiskWrite, KeyWrite, Logs};
-use crate::recording::SAMPLES_EVERY_US;
 
 /// Returns the writes to `keys` that are or may be committed, in the order of the log.
 ///

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use raftlab_common::Verdict;
 
-use super::{Action, History, HistoryError, LoggedWrite, Operation};
+use crate::history::{Action, History, HistoryError, LoggedWrite, Operation};
 use crate::linearizable::{self, Evidence, Limits, Linearizability};
 
 /// Facts about clients whose operations are not in the history.

@@ -4,17 +4,15 @@ use raftlab_api::chaos::Damage;
 use raftlab_api::event::EventKind;
 use raftlab_scenario::{DataFault, Fault};
 
-use super::Analysis;
 use crate::monitoring::{EventLine, Sample};
 use crate::record::fault_windows::{FaultKind, FaultWindow};
 use crate::record::{Change, Record, ServerFailure};
-use crate::simulated::spec;
 
 /// Returns the first failure of a server that no injected fault explains.
-pub fn unexplained_failure<'a>(record: &'a Record, analysis: &Analysis) -> Option<&'a Change> {
+pub fn unexplained_failure<'a>(record: &'a Record, windows: &[FaultWindow]) -> Option<&'a Change> {
     for (index, change) in record.changes.iter().enumerate() {
         if let Some(how) = change.failure()
-            && !is_explained(record, analysis, index, how)
+            && !is_explained(record, windows, index, how)
         {
             return Some(change);
         }
@@ -33,23 +31,25 @@ pub fn has_faults(record: &Record, at_us: u64) -> bool {
         .events
         .iter()
         .any(|line| line.at_us <= at_us && matches!(line.event.kind, EventKind::Fault { .. }));
-    is_injected || is_reported || spec::weakening(&record.setup.flags).is_some()
+    is_injected || is_reported || record.given.weakening.is_some()
 }
 
 /// Returns whether an injected fault explains the failure of a server. `index` is the position of that failure in
 /// [`Record::changes`], and `how` its kind.
-fn is_explained(record: &Record, analysis: &Analysis, index: usize, how: ServerFailure) -> bool {
+fn is_explained(
+    record: &Record,
+    windows: &[FaultWindow],
+    index: usize,
+    how: ServerFailure,
+) -> bool {
     let failure = &record.changes[index];
     let is_simulated = record.setup.is_simulated();
     let is_foreign = record.setup.system.is_some();
 
-    let before = &record.changes[..index];
-    let has_bad_disk =
-        has_failed_write(before, failure, is_simulated) || has_damaged_log(record, before, failure);
-
-    let windows = analysis.fault_windows.iter();
-    let mut in_force =
-        windows.filter(|window| window.index < index && window.span.covers(failure.at_us));
+    let has_bad_disk = damage_behind(record, index).is_some();
+    let mut in_force = windows
+        .iter()
+        .filter(|window| window.index < index && window.span.covers(failure.at_us));
     let is_here =
         |window: &FaultWindow, kind| window.kind == kind && window.change.server == failure.server;
 
@@ -58,7 +58,7 @@ fn is_explained(record: &Record, analysis: &Analysis, index: usize, how: ServerF
             // A stalled disk keeps any server from starting. A real server may also fail to answer in time if its disk
             // is only slow. (If it exits instead, that is recorded as a failure of its own.)
             let blocks_start = |window: &FaultWindow| {
-                is_here(window, FaultKind::Disk) && (!is_simulated || is_stall(&window.change))
+                is_here(window, FaultKind::Disk) && (!is_simulated || window.change.is_stall())
             };
             has_bad_disk || in_force.any(blocks_start)
         }
@@ -73,40 +73,43 @@ fn is_explained(record: &Record, analysis: &Analysis, index: usize, how: ServerF
     }
 }
 
-fn is_stall(change: &Change) -> bool {
-    matches!(change.fault(), Some(Fault::Disk { fault, .. }) if fault.stall)
+/// Returns the index of the fault of a disk that has made a server fail, if one has. `index` is that of the failure.
+pub fn damage_behind(record: &Record, index: usize) -> Option<usize> {
+    let (before, failure) = (&record.changes[..index], &record.changes[index]);
+    failed_write(before, failure, record.setup.is_simulated())
+        .or_else(|| damaged_log(record, before, failure))
 }
 
-/// Returns whether a `fail-write` was still pending at the server when it failed. The fault is used up once it has
+/// Returns the `fail-write` that was still pending at the server when it failed. The fault is used up once it has
 /// ended a process. A restart also clears it, except on a simulated disk.
-fn has_failed_write(before: &[Change], failure: &Change, is_simulated: bool) -> bool {
-    for change in before.iter().rev() {
+fn failed_write(before: &[Change], failure: &Change, is_simulated: bool) -> Option<usize> {
+    for (index, change) in before.iter().enumerate().rev() {
         if change.fault() == Some(&Fault::Heal) {
-            return false;
+            return None;
         }
         if change.server != failure.server {
             continue;
         }
         if matches!(change.fault(), Some(Fault::FailWrite(_))) {
-            return true;
+            return Some(index);
         }
         let is_used_up =
             change.failure() == Some(ServerFailure::Ended) || (change.is_start() && !is_simulated);
         if is_used_up {
-            return false;
+            return None;
         }
     }
-    false
+    None
 }
 
-/// Returns whether a fault in the server's data explains its `failure`. `before` are the changes that precede it.
+/// Returns the fault in the server's data that explains its `failure`. `before` are the changes that precede it.
 ///
 /// There are two such faults, and each explains a failure only until the server has shown that it works:
 ///
 /// - Its files were damaged (`rot-disk`). A server finds that by itself, so any answer shows that it works.
 /// - Its disk was emptied, or replaced by an old copy. Only its peers can tell it so, and it answers until they do. So
 ///   it has to know a leader to show that it works.
-fn has_damaged_log(record: &Record, before: &[Change], failure: &Change) -> bool {
+fn damaged_log(record: &Record, before: &[Change], failure: &Change) -> Option<usize> {
     let is_rot =
         |change: &Change| matches!(change.fault(), Some(Fault::Data(_, DataFault::Rot(_))));
     let of_server = || {
@@ -114,9 +117,10 @@ fn has_damaged_log(record: &Record, before: &[Change], failure: &Change) -> bool
             .iter()
             .filter(|change| change.server == failure.server)
     };
-    let Some(damage) = of_server().rfind(|change| is_rot(change) || change.replaces_disk()) else {
-        return false;
-    };
+    let index = before.iter().rposition(|change| {
+        change.server == failure.server && (is_rot(change) || change.replaces_disk())
+    })?;
+    let damage = &before[index];
 
     // A running server need not notice a damaged snapshot, so that damage counts only from its next start.
     let is_in_snapshot = matches!(
@@ -140,9 +144,9 @@ fn has_damaged_log(record: &Record, before: &[Change], failure: &Change) -> bool
         has_answered && (is_rot(damage) || sample.leader.is_some())
     };
     let event_shows_work = |line: &EventLine| {
-        is_between(line.at_us) && failure.is_at(&line.event.server) && line.leader().is_some()
+        is_between(line.at_us) && failure.is_at(&line.event.server) && line.event.leader().is_some()
     };
     let has_worked = record.monitoring.samples.iter().any(sample_shows_work)
         || record.monitoring.events.iter().any(event_shows_work);
-    !has_worked
+    (!has_worked).then_some(index)
 }

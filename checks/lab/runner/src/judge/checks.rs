@@ -2,18 +2,20 @@
 
 use std::collections::BTreeMap;
 
-use raftlab_api::role::Role;
-use raftlab_common::format::{counted, grouped, seconds};
+use raftlab_common::format::{counted, grouped};
 use raftlab_common::{Verdict, micros};
-use raftlab_judge::history::HistoryReport;
+use raftlab_judge::clients::HistoryReport;
 use raftlab_judge::journals::{brief, write_fingerprint};
 use raftlab_scenario::REQUEST_TIMEOUT;
 use raftlab_workload::operation::{Action, Operation, Outcome};
 
-use super::{Analysis, Check, CheckResult, Replay, counters, expected_failures};
-use crate::monitoring::Span;
-use crate::record::{Change, Fact, Record, Samples, ServerFailure};
-use crate::recording::describe_gap;
+use super::analysis::Analysis;
+use super::check::{Check, CheckResult, time, unseen};
+use super::replayed::Replay;
+use super::{counters, expected_failures};
+use crate::monitoring::roles::Leadership;
+use crate::monitoring::{EventLine, Span};
+use crate::record::{Change, Fact, Record, Samples, ServerFailure, describe_gap};
 
 /// Returns the results of all checks but that of the scenario.
 pub fn all(
@@ -40,7 +42,7 @@ pub fn all(
     results.extend(confirmed_writes(record, replay));
 
     // Safety, by what monitoring has seen.
-    results.push(leaders(record));
+    results.push(leaders(record, analysis));
     results.push(counters::terms(record));
     if record.setup.samples != Samples::None {
         results.push(counters::commits(record));
@@ -125,7 +127,7 @@ fn keys_of_lost_writes<'a>(
 }
 
 /// Returns the key and the new value, if the operation is a write that was confirmed.
-pub(super) fn confirmed_write(operation: &Operation) -> Option<(&str, Option<&str>)> {
+pub fn confirmed_write(operation: &Operation) -> Option<(&str, Option<&str>)> {
     let value = match (&operation.action, &operation.outcome) {
         (Action::Put(value), Outcome::Done) => Some(value.as_str()),
         (Action::Delete, Outcome::Done) => None,
@@ -164,68 +166,37 @@ fn violations(record: &Record) -> impl Iterator<Item = CheckResult> {
     })
 }
 
-/// Evidence that a server led a term.
-struct Sighting<'a> {
-    term: u64,
-    leader: &'a str,
-    at_us: u64,
-    /// Follower that has said so. `None` if the leader itself has.
-    witness: Option<&'a str>,
-}
-
-/// Returns all evidence of leaders: first that in the servers' events, and then that in their samples.
-fn sightings(record: &Record) -> Vec<Sighting<'_>> {
-    let mut sightings = Vec::new();
-    for line in &record.monitoring.events {
-        let server = line.event.server.as_str();
-        let (leader, witness) = if line.role() == Some(Role::Leader) {
-            (server, None)
-        } else if let Some(leader) = line.leader() {
-            (leader, Some(server))
-        } else {
-            continue;
-        };
-        sightings.push(Sighting {
-            term: line.event.term,
-            leader,
-            at_us: line.at_us,
-            witness,
-        });
-    }
-
-    for sample in &record.monitoring.samples {
-        if sample.is_leader() {
-            sightings.push(Sighting {
-                term: sample.term.unwrap_or(0),
-                leader: &sample.server,
-                at_us: sample.at_us,
-                witness: None,
-            });
-        }
-    }
-    sightings
-}
-
-/// Checks that each term has at most one leader, by the servers' events and samples.
-fn leaders(record: &Record) -> CheckResult {
+/// Checks that each term has at most one leader, by the servers' own account and by that of their followers.
+fn leaders(record: &Record, analysis: &Analysis) -> CheckResult {
     let check = Check::Property("one leader per term");
 
-    // Keep the first sighting of each leader, by term.
-    let mut terms: BTreeMap<_, BTreeMap<&str, Sighting<'_>>> = BTreeMap::new();
-    for sighting in sightings(record) {
-        let leaders = terms.entry(sighting.term).or_default();
-        leaders.entry(sighting.leader).or_insert(sighting);
+    // Keep the first claim about each leader, by term.
+    let mut terms: BTreeMap<u64, BTreeMap<&str, String>> = BTreeMap::new();
+    for Leadership { server, term, span } in &analysis.timeline.leaderships {
+        let claim = format!("{server} led at {}", time(record, span.from_us));
+        terms
+            .entry(*term)
+            .or_default()
+            .entry(server)
+            .or_insert(claim);
+    }
+    for EventLine { at_us, event, .. } in &record.monitoring.events {
+        if let Some(leader) = event.leader() {
+            let claim = format!(
+                "{leader} led according to {} at {}",
+                event.server,
+                time(record, *at_us)
+            );
+            terms
+                .entry(event.term)
+                .or_default()
+                .entry(leader)
+                .or_insert(claim);
+        }
     }
 
     if let Some((term, leaders)) = terms.iter().find(|(_, leaders)| leaders.len() > 1) {
-        let mut claims = Vec::new();
-        for (leader, sighting) in leaders {
-            let time = time(record, sighting.at_us);
-            claims.push(match sighting.witness {
-                Some(witness) => format!("{leader} led according to {witness} at {time}"),
-                None => format!("{leader} led at {time}"),
-            });
-        }
+        let claims: Vec<_> = leaders.values().cloned().collect();
         let message = format!(
             "term {term} has {} leaders: {}",
             claims.len(),
@@ -233,7 +204,6 @@ fn leaders(record: &Record) -> CheckResult {
         );
         return check.result(Verdict::Violated, message);
     }
-
     match terms.len() {
         0 => check.result(Verdict::Vacuous, "no leader was ever elected"),
         count => check.passed(format!("{count} terms with a leader")),
@@ -243,7 +213,7 @@ fn leaders(record: &Record) -> CheckResult {
 /// Checks that every process started, ran and stopped as it was told, unless a fault kept it from that.
 fn processes(record: &Record, analysis: &Analysis) -> CheckResult {
     let check = Check::Processes;
-    if let Some(failure) = expected_failures::unexplained_failure(record, analysis) {
+    if let Some(failure) = expected_failures::unexplained_failure(record, &analysis.fault_windows) {
         let message = format!("{failure}, at {}", time(record, failure.at_us));
         return match gap_before_timeout(record, failure) {
             Some(gap) => check.result(
@@ -383,14 +353,4 @@ fn panics(record: &Record) -> CheckResult {
             format!("{} in all; {}", record.panics.len(), brief(first)),
         ),
     }
-}
-
-/// Returns the result of a check for which there is no data.
-pub(super) fn unseen(check: Check) -> CheckResult {
-    check.result(Verdict::Vacuous, "no server ever answered")
-}
-
-/// Formats a moment as the time since the start of the run.
-pub(super) fn time(record: &Record, at_us: u64) -> String {
-    seconds(record.since_start(at_us))
 }

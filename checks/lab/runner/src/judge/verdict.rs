@@ -7,85 +7,21 @@
 //! A person who controls a cluster by hand has promised to test nothing. Such a run may lack writes, and its faults may
 //! have no effect. Its verdict then says what was not tested.
 
-use std::fmt;
-
-use raftlab_common::format::duration;
+use raftlab_common::format::{duration, enumerated, grouped};
 use raftlab_common::{Verdict, exit};
-use raftlab_judge::history::HistoryReport;
+use raftlab_judge::clients::HistoryReport;
 use raftlab_scenario::{Command, Expected, Fault, Violation};
-use serde::Serialize;
+use raftlab_viewer::stream::Kind;
 
-use super::causes::names;
-use super::followed::results;
-use super::{Analysis, Replay, by_hand, checks, expected_failures};
+use super::analysis::Analysis;
+use super::check::{Check, CheckResult};
+use super::explain::names;
+use super::replayed::Replay;
+use super::{by_hand, checks, expected_failures};
 use crate::record::{Change, Checked, Record};
-use crate::recording::describe_gap;
 
 /// Drift of a clock that a lease tolerates by default, in percent.
 const DRIFT_PERCENT_MAX: f64 = 10.0;
-
-/// Something that is checked in a run.
-#[derive(Clone, Debug, PartialEq, Eq, strum::Display)]
-#[strum(serialize_all = "lowercase")]
-pub enum Check {
-    /// The run was shut down in order.
-    Shutdown,
-    /// The replay of the journals violates no property.
-    Replay,
-    /// The logs on the disks of another system violate no property.
-    #[strum(to_string = "logs on disk")]
-    DiskLogs,
-    /// The journals are complete, and the servers did what the core does.
-    Journals,
-    /// The property of Raft with this name holds.
-    #[strum(to_string = "{0}")]
-    Property(&'static str),
-    /// The clients' history is linearizable.
-    Linearizability,
-    /// The derived state of each replica equals its definition.
-    #[strum(to_string = "audit of the replica")]
-    Audit,
-    /// Servers gave only replies that the protocol can give.
-    #[strum(to_string = "possible replies")]
-    Replies,
-    /// Servers told the truth about their leader and their readiness.
-    #[strum(to_string = "true status")]
-    Status,
-    /// No damaged snapshot was passed on.
-    #[strum(to_string = "intact snapshots")]
-    Snapshots,
-    /// A server finds its confirmed writes after a power cut.
-    #[strum(to_string = "recovery after a power cut")]
-    Recovery,
-    /// Every injected fault fired.
-    Faults,
-    /// A write was acknowledged.
-    Acknowledged,
-    /// No write timed out without a fault.
-    Answers,
-    /// Every process started, ran and stopped as it was told.
-    Processes,
-    /// No server panicked.
-    Panics,
-    /// The scenario was carried out, and its expectations were met.
-    Scenario,
-    /// The story was told to its end, or until the viewer took over.
-    Story,
-    /// Every confirmed write is in the committed log.
-    #[strum(to_string = "confirmed writes")]
-    ConfirmedWrites,
-}
-
-/// The result of one check.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct CheckResult {
-    /// What was checked.
-    pub check: Check,
-    /// Verdict of this check.
-    pub verdict: Verdict,
-    /// Explanation.
-    pub message: String,
-}
 
 /// The verdict of a run.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -100,96 +36,10 @@ pub struct RunVerdict {
     pub checks: Vec<CheckResult>,
 }
 
-impl Check {
-    /// Returns a result of this check.
-    pub fn result(self, verdict: Verdict, message: impl Into<String>) -> CheckResult {
-        CheckResult {
-            check: self,
-            verdict,
-            message: message.into(),
-        }
-    }
-
-    /// Returns the result that this check passed.
-    pub fn passed(self, message: impl Into<String>) -> CheckResult {
-        self.result(Verdict::Passed, message)
-    }
-
-    /// Returns whether this check fails whenever one of the properties in the journals does.
-    fn is_of_all_properties(&self) -> bool {
-        matches!(self, Check::Replay | Check::DiskLogs)
-    }
-}
-
-impl Serialize for Check {
-    fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.collect_str(self)
-    }
-}
-
-impl CheckResult {
-    /// Returns whether the check passed, or found a violation that was expected.
-    pub fn is_good(&self) -> bool {
-        matches!(self.verdict, Verdict::Passed | Verdict::ViolatedAsExpected)
-    }
-
-    /// Returns the result of following a script. If a gap in the observation may have caused its failure, the result is
-    /// `INCOMPLETE` instead.
-    pub(super) fn unless_disrupted(self, record: &Record) -> CheckResult {
-        let has_failed = matches!(self.verdict, Verdict::Unexpected | Verdict::Error);
-        match record.disruptive_gap() {
-            Some(gap) if has_failed => {
-                let message = format!(
-                    "{}, so this proves nothing: {}",
-                    describe_gap(gap),
-                    self.message
-                );
-                self.check.result(Verdict::Incomplete, message)
-            }
-            _ => self,
-        }
-    }
-
-    /// Returns the sentence that heads a run which has failed this check.
-    fn headline(&self) -> String {
-        // The replay's text needs no prefix: it is a whole sentence about the first violation.
-        if self.check.is_of_all_properties() {
-            self.message.clone()
-        } else {
-            format!("{}: {}", self.check, self.message)
-        }
-    }
-
-    /// Returns whether the check found this kind of violation.
-    fn shows(&self, violation: Violation) -> bool {
-        let is_about = match violation {
-            // A lost write is evidence of either kind.
-            _ if self.check == Check::ConfirmedWrites => true,
-            Violation::Linearizability => self.check == Check::Linearizability,
-            Violation::Safety => {
-                self.check.is_of_all_properties() || matches!(self.check, Check::Property(_))
-            }
-        };
-        is_about && self.verdict == Verdict::Violated
-    }
-}
-
-impl fmt::Display for CheckResult {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (mark, note) = match self.verdict {
-            Verdict::Passed => ('✔', ""),
-            Verdict::ViolatedAsExpected => ('!', " (expected)"),
-            Verdict::Incomplete | Verdict::Vacuous => ('?', ""),
-            _ => ('✗', ""),
-        };
-        write!(f, "{mark} {}: {}{note}", self.check, self.message)
-    }
-}
-
 impl RunVerdict {
     /// Runs all checks on a run, takes the worst of their verdicts, and writes the headline for it. `replay` and
     /// `history` are the results of checking the servers' journals and the clients' history, if that was done.
-    pub(super) fn of(
+    pub(crate) fn of(
         record: &Record,
         analysis: &Analysis,
         replay: Option<&Replay>,
@@ -218,7 +68,7 @@ impl RunVerdict {
         let mut deciding = checks.iter().filter(|result| result.verdict == verdict);
         let mut also_failed = Vec::new();
         let headline = match verdict {
-            Verdict::Passed => passed_headline(record, analysis, replay, &checks),
+            Verdict::Passed => passed_headline(record, analysis, replay),
             Verdict::ViolatedAsExpected => {
                 // Name the violated properties, but not the checks that only sum up all properties.
                 let specific = deciding.filter(|result| !result.check.is_of_all_properties());
@@ -273,15 +123,10 @@ impl RunVerdict {
 /// Returns the indexes of the faults that Raft is not made to survive: it needs true member lists and disks, and for leases
 /// true clocks.
 fn broken_assumptions(record: &Record) -> Vec<usize> {
-    let has_leases = record
-        .setup
-        .flags
-        .iter()
-        .any(|flag| flag.ends_with("lease"));
     let breaks_one = |change: &Change| match change.fault() {
         Some(Fault::EditCluster { .. }) => true,
         Some(Fault::Skew { percent, .. }) => {
-            has_leases && (percent - 100.0).abs() > DRIFT_PERCENT_MAX
+            record.given.has_leases && (percent - 100.0).abs() > DRIFT_PERCENT_MAX
         }
         _ => change.replaces_disk(),
     };
@@ -291,15 +136,10 @@ fn broken_assumptions(record: &Record) -> Vec<usize> {
         .collect()
 }
 
-/// Returns the headline of a run that has passed all its `checks`: its most important results.
-fn passed_headline(
-    record: &Record,
-    analysis: &Analysis,
-    replay: Option<&Replay>,
-    checks: &[CheckResult],
-) -> String {
+/// Returns the headline of a run that has passed all its checks: its most important results.
+fn passed_headline(record: &Record, analysis: &Analysis, replay: Option<&Replay>) -> String {
     let headline = if record.setup.scenario.is_none() {
-        by_hand::headline(record, analysis, checks)
+        by_hand::headline(record, analysis)
     } else {
         match &results(record, analysis, replay)[..] {
             [] if analysis.final_outage(record).is_some() => "No guarantee was broken".into(),
@@ -315,6 +155,48 @@ fn passed_headline(
     }
     let unobserved = duration(unobserved_us);
     format!("{headline}. For {unobserved}, the lab itself did not run, and saw nothing")
+}
+
+/// Returns the results of a run in at most two sentences without a full stop: one about its service, and one about its logs.
+pub fn results(record: &Record, analysis: &Analysis, replay: Option<&Replay>) -> Vec<String> {
+    let service = match (
+        analysis.longest_past_outage(record),
+        analysis.absent_voters(record),
+    ) {
+        // An outage at the end has a sentence of its own, which comes first.
+        _ if analysis.final_outage(record).is_some() => None,
+        (Some(outage), _) => Some(outage.describe(record)),
+        (None, absent) if !absent.is_empty() => {
+            Some(format!("The cluster works without {}", enumerated(absent)))
+        }
+        (None, _) => (!analysis.fault_windows.is_empty()).then(|| "No outage was seen".into()),
+    };
+    service
+        .into_iter()
+        .chain(replay.and_then(about_logs))
+        .collect()
+}
+
+/// Describes the first truncation of a log, or else how many servers have applied the same entries.
+fn about_logs(replay: &Replay) -> Option<String> {
+    if let Some(truncation) = replay
+        .events
+        .list
+        .iter()
+        .find(|event| event.kind == Kind::Truncate)
+    {
+        return Some(truncation.label.clone());
+    }
+    let servers = || replay.figures.servers.values();
+    let longest = servers().max_by_key(|server| server.applied)?;
+    let same = servers()
+        .filter(|server| server.digest == longest.digest)
+        .count();
+    let entries = match longest.applied {
+        1 => "entry".to_string(),
+        applied => format!("{} entries", grouped(applied)),
+    };
+    (same > 1).then(|| format!("{same} servers apply the same {entries}"))
 }
 
 /// Adds the check of the scenario to the others, and marks the violations that the scenario has declared as `expected`.

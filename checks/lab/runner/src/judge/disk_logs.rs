@@ -16,7 +16,8 @@ use raftlab_judge::history::LoggedWrite;
 use raftlab_judge::journals::{Commit, Figures, ServerFigures, write_fingerprint};
 
 use self::log::{Entry, EntryId, Log};
-use super::{Check, CheckResult, Replay};
+use super::check::{Check, CheckResult};
+use super::replayed::Replay;
 use crate::monitoring::Sample;
 use crate::record::Record;
 use crate::record::disk_log::{DiskWrite, Logs};

@@ -9,8 +9,7 @@ use raftlab_api::event::EventKind;
 use raftlab_common::Verdict;
 use raftlab_common::format::grouped;
 
-use super::checks::{time, unseen};
-use super::{Check, CheckResult};
+use super::check::{Check, CheckResult, time, unseen};
 use crate::monitoring::{Monitoring, Sample};
 use crate::record::{Change, Record};
 

@@ -11,17 +11,10 @@ use raftlab_common::{Failure, exit, micros};
 use raftlab_scenario::{Load, Measure};
 use raftlab_workload::load::Report;
 
-use super::Cluster;
 use crate::backend::Work;
-use crate::record::Fact;
+use crate::cluster::Cluster;
 use crate::record::measured::{Costs, Measurement, Sample};
-use crate::recording::describe_gap;
-
-/// Start of the keys that measurements use.
-pub const KEY_PREFIX: &str = "measure/";
-
-/// Length of a value in bytes.
-pub const VALUE_BYTES: usize = 256;
+use crate::record::{Fact, describe_gap};
 
 /// Ratio of a window's length to that of the warm-up before it. During the warm-up, connections open and queues fill,
 /// and operations are not counted.
@@ -146,7 +139,7 @@ async fn window(
         duration: Some(warm_up + duration),
         ..load.clone()
     };
-    if let Err(failure) = crate::play::act::start_load(cluster, &load, Box::new(|_| {})) {
+    if let Err(failure) = cluster.start_load(&load, Box::new(|_| {})) {
         run.swap_window(None);
         return Err(failure);
     }

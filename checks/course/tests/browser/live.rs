@@ -232,7 +232,7 @@ fn the_live_page_refuses_a_change_of_membership_at_once() {
         lab.run(&["kill", &leader]);
         page.see("no majority");
         page.click("Add a server");
-        page.see("No server leads");
+        page.see("The members cannot change now");
     });
 }
 

@@ -1,5 +1,7 @@
 //! The scenario language of `raftlab-scenario`, with its files.
 
+pub mod of_trace;
+
 pub use raftlab_scenario::*;
 
 /// The built-in scenarios, and those in files.

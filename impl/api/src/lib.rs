@@ -25,6 +25,7 @@
 
 pub mod chaos;
 pub mod event;
+pub mod hold;
 pub mod peers;
 pub mod protocol;
 pub mod role;

@@ -62,6 +62,8 @@ pub struct Options {
     pub in_session: bool,
     /// True if the client turns to the leader that a server names, even if that is not among its own servers.
     pub follows_redirects: bool,
+    /// True if a failed attempt is followed by another, as far as that is safe.
+    pub retries: bool,
     /// Seed of the random delays between retries.
     pub seed: u64,
     /// Parser for the body of an error response. The default reads the error format of raftlab servers.
@@ -104,6 +106,7 @@ impl Default for Options {
             timeout: Duration::from_secs(5),
             attempt_timeout: Duration::from_secs(1),
             in_session: true,
+            retries: true,
             follows_redirects: true,
             seed: 0,
             read_error: connection::read_error,

@@ -46,11 +46,13 @@ use std::time::Duration;
 
 use raftlab_api::chaos::{ChaosRequest, DiskFault};
 use raftlab_api::event::EventKind;
+use raftlab_api::hold::{HeldDocument, Step};
 use raftlab_api::peers::{Address, AddressBook, Peers, server_name};
 use raftlab_api::protocol::Settings;
 use raftlab_core::{Config, DiskIo, Durable, Limits, Message, ServerId, Span, Time};
 use raftlab_replica::faults::chaos::FaultCounters;
 use raftlab_replica::faults::clock::TRUE_RATE_PPM;
+use raftlab_replica::faults::hold::Hold;
 use raftlab_replica::network::endpoint::Endpoint;
 use raftlab_replica::network::wire::{self, COMMAND_BYTES_MAX, Codec, Key, cluster_id};
 use raftlab_replica::replica::{Observer, Replica, Reply, Request};
@@ -115,6 +117,8 @@ pub struct Options {
     pub record: Option<PathBuf>,
     /// True if the initial members may differ from those of the first start. Unsafe: two majorities may share no server.
     pub allow_other_members: bool,
+    /// True if the server is [held](raftlab_replica::faults::hold) until its faults are healed. This needs `chaos`.
+    pub is_held: bool,
 }
 
 impl Options {
@@ -149,6 +153,9 @@ pub struct Handle {
 /// Callback for the reply to a request.
 type Respond = Box<dyn FnOnce(Reply) + Send>;
 
+/// Callback for the description of a held server. It is dropped if the server is not held.
+type Describe = Box<dyn FnOnce(HeldDocument) + Send>;
+
 /// A client that waits for a reply. It counts towards [`WAITING_CLIENTS_MAX`] until this value is dropped, with or
 /// without a reply.
 struct WaitingClient(Arc<Shared>);
@@ -177,6 +184,10 @@ enum Input {
     Amnesia(Amnesia),
     Pause(Duration),
     ElectionTimeout,
+    /// A held server takes a step, or is only looked at.
+    Step(Option<Step>, Describe),
+    /// A held server runs freely from now on.
+    Release,
     Clock {
         rate_ppm: Option<u64>,
         jump_us: i64,
@@ -196,7 +207,11 @@ impl Input {
             Input::Written(_) => "written",
             Input::Snapshot(_) => "snapshot",
             Input::Wake => "wake",
-            Input::Pause(_) | Input::ElectionTimeout | Input::Clock { .. } => "fault",
+            Input::Pause(_)
+            | Input::ElectionTimeout
+            | Input::Clock { .. }
+            | Input::Step(..)
+            | Input::Release => "fault",
             Input::HandOverAndStop | Input::Stop | Input::Amnesia(_) => "stop",
         }
     }
@@ -279,9 +294,12 @@ impl Process {
         // Start the core, from the log and its snapshot. If this server becomes the first leader, it proposes the
         // random founding id, which tells this cluster from any other with the same flags.
         let founding_id = amnesia_guard.new_founding_id(RandomState::new().hash_one(incarnation));
-        let replica = recover_replica(&options, wal.disk(), durable, observer)?
-            .with_founding_id(founding_id)
-            .with_quota(options.quota);
+        let mut replica =
+            recover_replica(&options, wal.disk(), durable, observer)?.with_quota(options.quota);
+        // A held server appends only what it is told to.
+        if !options.is_held {
+            replica = replica.with_founding_id(founding_id);
+        }
 
         // Assemble the state that the threads share, and start the threads.
         let shared = Shared::new(
@@ -369,7 +387,8 @@ impl Process {
             port: Arc::downgrade(&port),
             fault_key: options.chaos.then_some(key),
         };
-        let core = Core::new(replica, disk, snapshots, port, journal);
+        let hold = options.is_held.then(Hold::default);
+        let core = Core::new(replica, disk, snapshots, port, journal, hold);
         Ok(Process {
             handle,
             recovery,
@@ -457,8 +476,9 @@ fn recover_replica(
 ) -> Result<Replica, StartError> {
     // The wire format decides the sizes of messages, whatever the options say.
     let limits = Limits {
-        message_entries: options.config.limits().message_entries,
-        ..wire::limits()
+        message_bytes: wire::limits().message_bytes,
+        chunk_bytes: wire::limits().chunk_bytes,
+        ..*options.config.limits()
     };
     let config = options.config.clone().with_limits(limits);
     let config = config.expect("the limits are valid");
@@ -660,6 +680,22 @@ impl Handle {
         self.apply_fault(request)
     }
 
+    /// Lets a held server take a step, or only looks at it. The core thread calls `describe` afterwards, or drops it if the
+    /// server is not held.
+    ///
+    /// # Errors
+    ///
+    /// Returns an error if fault injection is disabled, the token is wrong, or the server has ended.
+    pub(crate) fn step(
+        &self,
+        step: Option<Step>,
+        token: Option<&str>,
+        describe: impl FnOnce(HeldDocument) + Send + 'static,
+    ) -> Result<(), ChaosError> {
+        self.authorize_fault(token)?;
+        self.send_input(Input::Step(step, Box::new(describe)))
+    }
+
     /// Injects a fault. The caller must have checked that the request is authorized.
     ///
     /// Faults of the links and the disk are settings in the shared state: `links` and `profile`. Pauses, and faults of
@@ -702,6 +738,7 @@ impl Handle {
             ChaosRequest::Power => self.shared.profile.cut_power()?,
             ChaosRequest::Heal => {
                 self.shared.links.heal();
+                self.send_input(Input::Release)?;
                 self.shared.profile.set(DiskFault::default())?;
                 self.send_input(Input::Clock {
                     rate_ppm: Some(TRUE_RATE_PPM),

@@ -35,7 +35,7 @@ use self::flags::LogFormat;
 pub use self::flags::{Flags, RaftFlags};
 use self::watch::Notes;
 use crate::http::{self, App};
-use crate::process::{Handle, Process, log_event};
+use crate::process::{Handle, Options, Process, log_event};
 
 /// Time for clients to read responses in progress when the server stops.
 const RESPONSE_TIMEOUT: Duration = Duration::from_millis(300);
@@ -54,6 +54,14 @@ type Stop = fn(&Handle);
 
 /// Runs the program and returns its exit code. The first argument is the program's name.
 pub fn main(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
+    main_with(arguments, |options| options)
+}
+
+/// Runs the program as [`main`] does, with options that the caller may `alter` before the start.
+pub fn main_with(
+    arguments: impl IntoIterator<Item = OsString>,
+    alter: impl FnOnce(Options) -> Options,
+) -> ExitCode {
     let flags = Flags::parse_from(arguments);
 
     // A thread of its own writes to stderr, so that a full pipe stops nothing else. The guard flushes at the end.
@@ -62,7 +70,7 @@ pub fn main(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
     start_logging(&flags, stderr.clone());
     exit_on_panic(flags.name);
 
-    let Err(failure) = run(&flags) else {
+    let Err(failure) = run(&flags, alter) else {
         return ExitCode::SUCCESS;
     };
 
@@ -94,7 +102,7 @@ fn start_logging(flags: &Flags, writer: NonBlocking) {
 }
 
 /// Starts the server, serves its clients, and returns when it has ended.
-fn run(flags: &Flags) -> Result<(), Failure> {
+fn run(flags: &Flags, alter: impl FnOnce(Options) -> Options) -> Result<(), Failure> {
     // Bind the client port first, so that a server whose port is taken does not start.
     let http_address = flags.listen_http;
     let access = Arc::new(flags.access()?);
@@ -102,7 +110,7 @@ fn run(flags: &Flags) -> Result<(), Failure> {
         "cannot listen for clients on {http_address}"
     )))?;
 
-    let mut options = flags.options()?;
+    let mut options = alter(flags.options()?);
     let cluster = cluster_id(&options.token);
     let server = options.config.id();
 

@@ -64,6 +64,7 @@ fn options(id: u64, peers: &Peers, dir: &Path, disk_io: DiskIo, seed: u64) -> Op
         chaos: false,
         record: None,
         allow_other_members: false,
+        is_held: false,
     }
 }
 

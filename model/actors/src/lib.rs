@@ -115,6 +115,7 @@ pub use server::{
 };
 pub use snapshot::{ENTRY_BYTES, Received, decode as decode_state, encode as encode_state};
 pub use spec::{DrawInput, INPUT_KINDS, InputGenerator, RoleWeights, is_dead};
+pub use stable::Step;
 pub use state::{RaftModel, Setup, State, WATCHED_MAX, action, at, label};
 pub use state_machine::{StateMachine, value};
 pub use symmetry::Renaming;

@@ -9,34 +9,62 @@
 //! anything. So the start is part of the [`Bounds`](crate::Bounds), and every report and trace names it.
 
 use std::collections::VecDeque;
+use std::mem;
 
-use crate::adapter::{ServerActor, actor_id, server_id};
+use raftlab_core::ServerId;
+
+use crate::adapter::{ServerActor, StepOutput, actor_id, server_id};
 use crate::event::{Event, Tick};
 use crate::server::Server;
 
 /// Number of events after which the servers are taken as they are. Only a wrong core needs more.
 const EVENTS_MAX: usize = 1000;
 
-/// Returns the servers after `n1` has timed out, each write has been synced at once, and each message has arrived in
-/// the order in which it was sent.
-pub(crate) fn servers(actors: &[ServerActor]) -> Vec<Server> {
+/// One step of one server.
+#[derive(Clone, Debug)]
+pub struct Step {
+    /// What happens to the server.
+    pub event: Event,
+    /// The server before the step.
+    pub before: Server,
+    /// The server after the step.
+    pub after: Server,
+    /// What it has sent and written.
+    pub output: StepOutput,
+}
+
+impl Step {
+    /// Returns the name of the server.
+    pub fn server(&self) -> ServerId {
+        self.before.raft().id()
+    }
+}
+
+/// Returns the steps in which `n1` times out, each write is synced at once, and each message arrives in the order in which
+/// it was sent. Also returns the servers after them.
+pub(crate) fn election(actors: &[ServerActor]) -> (Vec<Step>, Vec<Server>) {
     let mut servers: Vec<_> = actors.iter().map(ServerActor::start).collect();
     let mut events = VecDeque::from([(0, Event::Tick(Tick::Election))]);
+    let mut steps = Vec::new();
 
-    for _ in 0..EVENTS_MAX {
-        let Some((position, event)) = events.pop_front() else {
-            break;
-        };
+    while steps.len() < EVENTS_MAX
+        && let Some((position, event)) = events.pop_front()
+    {
         let (after, output) = actors[position].react(&servers[position], &event);
 
         if after.writing.is_some() {
             events.push_front((position, Event::Tick(Tick::Sync)));
         }
-        for (to, message) in output.sent {
+        for (to, message) in output.sent.iter().cloned() {
             let from = server_id(position.into());
             events.push_back((usize::from(actor_id(to)), Event::Deliver { from, message }));
         }
-        servers[position] = after;
+        steps.push(Step {
+            event,
+            before: mem::replace(&mut servers[position], after.clone()),
+            after,
+            output,
+        });
     }
-    servers
+    (steps, servers)
 }

@@ -252,12 +252,21 @@ impl Setup {
         !self.start.is_empty() || self.position.is_some()
     }
 
+    /// Returns the steps that lead from empty servers to the initial state, if that has a stable leader.
+    pub fn steps_to_stable_leader(&self) -> Vec<stable::Step> {
+        if !self.bounds.has_stable_leader {
+            return Vec::new();
+        }
+        let actors: Vec<_> = self.bounds.ids().map(|id| self.actor(id)).collect();
+        stable::election(&actors).0
+    }
+
     /// Returns the actors of all servers, each in its initial state.
     fn actors(&self) -> Vec<ServerActor> {
         let actors: Vec<_> = self.bounds.ids().map(|id| self.actor(id)).collect();
         let servers = match &self.position {
             Some(state) => state.servers().into_iter().cloned().collect(),
-            None if self.bounds.has_stable_leader => stable::servers(&actors),
+            None if self.bounds.has_stable_leader => stable::election(&actors).1,
             None => return actors,
         };
 

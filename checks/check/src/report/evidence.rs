@@ -8,6 +8,7 @@ use raftlab_common::Failure;
 use raftlab_traces::core_files::{self, Code};
 use raftlab_traces::execution::{Ending, Execution};
 use raftlab_traces::gallery::{self, Counterexample};
+use raftlab_traces::playable;
 use raftlab_traces::trace::{NO_RULE, Trace, TraceError};
 use raftlab_viewer::stream::Stream;
 
@@ -31,6 +32,8 @@ pub(crate) struct Evidence {
     pub ending: Ending<'static>,
     /// All that happens in its last step.
     pub last_step: Vec<Note>,
+    /// True if real servers can take its steps.
+    pub is_playable: bool,
 }
 
 impl Evidence {
@@ -79,6 +82,7 @@ impl Evidence {
             page: trace.stream_to(&execution, Some(&ending)),
             picture: execution.stream_to(&title, Some(&ending)),
             last_step: last_step(&execution),
+            is_playable: is_playable(&trace, &execution),
             trace,
             ending,
         }))
@@ -105,10 +109,17 @@ impl Evidence {
             page: picture.clone(),
             picture,
             last_step: last_step(&execution),
+            is_playable: is_playable(&trace, &execution),
             trace,
             ending,
         })
     }
+}
+
+/// Returns whether real servers can take the steps of a `trace`, whose replay is this `execution`.
+fn is_playable(trace: &Trace, execution: &Execution) -> bool {
+    let setup = trace.setup();
+    setup.is_ok_and(|setup| playable::steps(&setup, execution).is_ok())
 }
 
 /// Returns the last step of an `execution`, and those of its effects that a drawing leaves out.

@@ -98,6 +98,9 @@ impl<'r> JobReport<'r> {
                 job.advice.extend(places(plan.without));
                 job.advice
                     .extend(evidence.map(|evidence| Note::replay(&evidence.path)));
+                let playable = evidence.filter(|evidence| evidence.is_playable);
+                job.advice
+                    .extend(playable.map(|evidence| Note::play(&evidence.path)));
             }
         }
         jobs

@@ -57,6 +57,12 @@ impl Note {
         Note::command("replay", &command)
     }
 
+    /// Returns the note with the command that plays a `trace` on real processes.
+    pub fn play(trace: &Path) -> Note {
+        let command = format!("raftlab run {} --on udp", quoted(&trace.to_string_lossy()));
+        Note::command("play", &command)
+    }
+
     pub fn in_form(self, form: Form) -> Note {
         Note { form, ..self }
     }

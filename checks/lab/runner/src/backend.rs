@@ -19,6 +19,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
+use raftlab_api::hold::{HeldDocument, Step};
 use raftlab_api::{Consistency, StatusDocument};
 use raftlab_common::Failure;
 use raftlab_core::ServerId;
@@ -188,6 +189,17 @@ pub trait FaultInjector {
     ///
     /// If the fault had no effect, or this system cannot have it.
     fn inject(&self, injection: Injection) -> Pending<'_, Result<Option<String>, Failure>>;
+
+    /// Lets a held server take a step if that is possible now, or only looks at it.
+    ///
+    /// # Errors
+    ///
+    /// If the server is not running, or not held.
+    fn step<'a>(
+        &'a self,
+        server: ServerId,
+        step: Option<&'a Step>,
+    ) -> Pending<'a, Result<HeldDocument, Failure>>;
 }
 
 /// Looks at servers without changing them.

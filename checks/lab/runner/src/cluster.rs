@@ -3,9 +3,11 @@
 //! | module | contents |
 //! |---|---|
 //! | [`faults`] | fault injection on any backend |
+//! | [`held`] | servers that take one step at a time |
 //! | [`view`] | the status of all servers at one moment |
 
 pub mod faults;
+pub mod held;
 pub mod view;
 
 use std::collections::BTreeSet;
@@ -19,6 +21,7 @@ use raftlab_core::ServerId;
 use raftlab_scenario::{Fault, Load, Target};
 use raftlab_sim::JoinMode;
 
+use self::held::Held;
 use self::view::View;
 use crate::backend::{Backend, StopMode};
 use crate::record::{ChangeKind, Fact, Run, ServerFailure};
@@ -65,19 +68,36 @@ impl Cluster {
         Ok(())
     }
 
-    /// Starts all servers, and waits for a leader.
+    /// Starts all servers, and waits for a leader unless they are held.
     ///
     /// # Errors
     ///
     /// If a server does not start, or there is no leader in time.
-    pub async fn bootstrap(&self) -> Result<ServerId, Failure> {
+    pub async fn bootstrap(&self) -> Result<(), Failure> {
         for server in self.run.servers() {
             self.begin(server)?;
         }
         for server in self.run.servers() {
             self.backend.await_start(server).await?;
         }
-        self.await_leader(ELECTED_WITHIN).await
+        if self.run.record().is_held() {
+            return self.await_greetings().await;
+        }
+        self.await_leader(ELECTED_WITHIN).await.map(drop)
+    }
+
+    /// Returns the servers as held ones.
+    pub(crate) fn held(&self) -> Held<'_> {
+        Held {
+            run: &self.run,
+            backend: &*self.backend,
+        }
+    }
+
+    /// Waits until all running servers, which are held, know each other.
+    async fn await_greetings(&self) -> Result<(), Failure> {
+        let running = Vec::from_iter(self.running());
+        self.held().await_greetings(&running).await
     }
 
     /// Adds a server that will join the cluster later, without starting it.
@@ -218,7 +238,11 @@ impl Cluster {
         let at_us = self.run.now();
         self.begin(name)?;
         self.run.add_change(at_us, name, kind);
-        self.await_start(name).await
+        self.await_start(name).await?;
+        if self.run.record().is_held() {
+            self.await_greetings().await?;
+        }
+        Ok(())
     }
 
     /// Stops a server in an orderly way.

@@ -11,6 +11,7 @@
 //! | `check.rs`, `checks.rs`, `counters.rs` | the result of a check, and the checks of the record |
 //! | `expected_failures.rs` | which failures of servers are errors |
 //! | `by_hand.rs` | the checks of a run that a person has controlled or watched |
+//! | `stepped.rs` | the headline of a run whose servers were held |
 //! | `verdict.rs` | the verdict, and its headline |
 
 mod analysis;
@@ -26,6 +27,7 @@ mod figures;
 pub mod phases;
 pub mod replay;
 mod replayed;
+mod stepped;
 mod timeline;
 pub(crate) mod verdict;
 

@@ -5,5 +5,6 @@ pub mod expect;
 mod measure;
 pub mod members;
 mod script;
+mod states;
 
 pub use self::script::play;

@@ -466,6 +466,18 @@ impl Record {
         self.history.sort_by_key(|operation| operation.start_us);
     }
 
+    /// Returns whether the servers are held: they were started so, and have not been healed yet.
+    pub fn is_held(&self) -> bool {
+        self.is_held_at(u64::MAX)
+    }
+
+    /// Returns whether the servers were held at this time.
+    pub(crate) fn is_held_at(&self, at_us: u64) -> bool {
+        let mut earlier = self.changes.iter().filter(|change| change.at_us <= at_us);
+        self.given.is_held
+            && !earlier.any(|change| change.fault() == Some(&raftlab_scenario::Fault::Heal))
+    }
+
     /// Returns whether the run was shut down in order.
     pub(crate) fn is_ended(&self) -> bool {
         self.fired.is_some()

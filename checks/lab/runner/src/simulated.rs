@@ -19,6 +19,7 @@ use std::time::Duration;
 
 use futures_util::FutureExt;
 use parking_lot::{Mutex, MutexGuard};
+use raftlab_api::hold::{HeldDocument, Step};
 use raftlab_api::{Consistency, StatusDocument};
 use raftlab_common::panics::{catch_panic, located_panic_message, panic_message};
 use raftlab_core::{ServerId, Span, Time};
@@ -28,9 +29,11 @@ use raftlab_workload::operation::Outcome;
 use raftlab_replica::replica::{PendingWork, Replica};
 
 use raftlab_common::{Failure, exit, micros};
-use raftlab_scenario::{Injection, Load, Proposal};
+use raftlab_scenario::{HELD_TIMEOUT, Injection, Load, Proposal};
 use raftlab_sim::server::SimulatedServer;
-use raftlab_sim::{ClientId, ClientRequest, ClientResponse, JoinMode, Moment, Simulation};
+use raftlab_sim::{
+    ClientId, ClientOptions, ClientRequest, ClientResponse, JoinMode, Moment, Simulation,
+};
 
 use self::advance::Inner;
 pub use self::advance::Limits;
@@ -162,6 +165,9 @@ pub fn cluster(
         simulation = simulation.with_founding_ids();
     }
 
+    if settings.is_held {
+        simulation.hold();
+    }
     simulation.limit_work(limits.steps_max);
 
     // The run is recorded in virtual time.
@@ -189,8 +195,8 @@ pub fn cluster(
     Cluster::new(run, Box::new(backend))
 }
 
-/// Sends a single request from a client of its own, and returns that client.
-fn send_from_new_client(simulation: &mut Simulation, request: &Request) -> ClientId {
+/// Sends a single request from a client of its own, and returns that client. A server that `is_held` gets it only once.
+fn send_from_new_client(simulation: &mut Simulation, request: &Request, is_held: bool) -> ClientId {
     match request {
         Request::Operation {
             key,
@@ -209,6 +215,17 @@ fn send_from_new_client(simulation: &mut Simulation, request: &Request) -> Clien
                 }
                 other => other,
             };
+            if is_held {
+                let timeout = Span(micros(HELD_TIMEOUT));
+                let client = simulation.client_with(ClientOptions {
+                    only: *to,
+                    never_retries: true,
+                    attempt_timeout: Some(timeout),
+                    ..ClientOptions::default()
+                });
+                simulation.request_with_timeout(client, request, timeout);
+                return client;
+            }
             let client = simulation.client(*to);
             simulation.request(client, request);
             client
@@ -334,6 +351,20 @@ impl FaultInjector for Simulated {
             &injection,
         ))
     }
+
+    fn step<'a>(
+        &'a self,
+        server: ServerId,
+        step: Option<&'a Step>,
+    ) -> Pending<'a, Result<HeldDocument, Failure>> {
+        let not_held = || Failure::data(format!("{server} is not running, or not held"));
+        ready(
+            self.inner()
+                .simulation
+                .step(server, step)
+                .ok_or_else(not_held),
+        )
+    }
 }
 
 impl Monitor for Simulated {
@@ -418,7 +449,8 @@ impl Workload for Simulated {
             return Ok(());
         }
 
-        let client = send_from_new_client(simulation, &request);
+        let is_held = self.run.record().is_held();
+        let client = send_from_new_client(simulation, &request, is_held);
         inner.requests.insert(client, (number, request));
         Ok(())
     }

@@ -16,7 +16,7 @@ use raftlab_traces::gallery::{self, Counterexample};
 /// Length of a log segment in bytes: short, so that logs have many.
 const SEGMENT_BYTES: u64 = 64 << 10;
 
-/// Flag that disables a rule of Raft. Only simulated servers have it.
+/// Flag that disables a rule of Raft. Only servers that the lab starts have it.
 pub const WITHOUT: &str = "--without";
 
 /// Returns the rule that `--without` disables, if any, and the other flags.
@@ -89,6 +89,8 @@ pub struct Given {
     pub sessions_max: Option<NonZeroUsize>,
     /// True if reads rely on leases.
     pub has_leases: bool,
+    /// True if the servers are held at their start.
+    pub is_held: bool,
 }
 
 /// The timers of any system's servers, in microseconds.
@@ -110,6 +112,7 @@ impl Given {
                 .ok()
                 .map(|settings| settings.spec.sessions_max),
             has_leases: flags.iter().any(|flag| flag.ends_with("lease")),
+            is_held: raftlab_scenario::holds(flags),
         }
     }
 }
@@ -153,6 +156,8 @@ pub struct Settings {
     /// True if the clients of a load are pinned, so that every server receives requests all the time: `--pin-clients true`.
     /// A pinned client only writes or only reads, at one server and without retries. The last client is never pinned.
     pub pins_clients: bool,
+    /// True if the servers are [held](raftlab_replica::faults::hold) until they are healed: `--held true`.
+    pub is_held: bool,
     /// Number of the cores' inputs, plus the log entries in them, after which the run is stopped: `--max-inputs N`.
     pub inputs_max: u64,
 }
@@ -189,6 +194,7 @@ pub fn settings(flags: &[String]) -> Result<Settings, Failure> {
         spec: values.spec()?,
         durations: values.durations,
         pins_clients: values.pins_clients,
+        is_held: values.is_held,
         inputs_max: values.inputs_max,
     })
 }
@@ -203,6 +209,7 @@ struct FlagValues {
     sessions_max: NonZeroUsize,
     durations: Durations,
     pins_clients: bool,
+    is_held: bool,
     inputs_max: u64,
 }
 
@@ -231,6 +238,7 @@ impl FlagValues {
             sessions_max: SESSIONS_MAX,
             durations: Durations::default(),
             pins_clients: false,
+            is_held: false,
             inputs_max: u64::MAX,
         }
     }
@@ -270,6 +278,7 @@ impl FlagValues {
             "reorder" => durations.reorders = switch(value)?,
             "buggify" => durations.buggify.until = Time(micros(duration(value)?)),
             "pin-clients" => self.pins_clients = switch(value)?,
+            "held" => self.is_held = switch(value)?,
             "max-inputs" => self.inputs_max = NonZero::get(parse(value, NUMBER)?),
 
             // The remaining flags are settings of the protocol, such as `election-timeout`.

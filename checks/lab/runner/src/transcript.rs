@@ -102,8 +102,20 @@ impl Narrator {
                 ("all", self.configuration("all", members)?)
             }
             // Step 0 is `up`, for which the line of `Start` stands.
-            Fact::Step(step) if *step > 0 => ("", format!("» {}", self.commands.get(*step)?)),
-            Fact::Checked(checked) => ("", checked.to_string()),
+            Fact::Step(step) if *step > 0 => match self.commands.get(*step)? {
+                // A state is compared at once, so its result is enough.
+                Command::Expect(expect) if matches!(expect.what, Expected::State(..)) => {
+                    return None;
+                }
+                command => ("", format!("» {command}")),
+            },
+            Fact::Checked(checked) => match &checked.expect.what {
+                Expected::State(server, state) if checked.holds => {
+                    return Some((server.to_string(), format!("✔ {state}")));
+                }
+                Expected::State(..) => ("", "✗ the servers differ from what is expected:".into()),
+                _ => ("", checked.to_string()),
+            },
 
             Fact::Change(change) => {
                 let mark = if change.is_harmful() {

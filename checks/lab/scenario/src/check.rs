@@ -8,13 +8,15 @@ use raftlab_common::suggest::{similar, unknown};
 use raftlab_core::ServerId;
 
 use crate::{
-    Command, Expect, Expected, Fault, Member, Mistake, Operate, Proposal, Statement, Target,
+    Command, Expect, Expected, Fault, HELD, Member, Mistake, Operate, Proposal, Statement, Target,
+    holds,
 };
 
 /// Flags that a scenario may set besides those of the protocol: those of the simulator, raftlab's server, etcd and
 /// hashicorp/raft that name no program, path or address. A list of forbidden flags would miss the next one that etcd adds.
 const HARMLESS: &[&str] = &[
     "without",
+    "held",
     "disregard-votes",
     "message-bytes",
     "chunk-bytes",
@@ -135,6 +137,29 @@ pub fn order(statements: &[Statement]) -> Mistakes {
     mistakes
 }
 
+/// Returns a mistake for each line that is about a held server, at a time when none is held.
+pub fn steps(statements: &[Statement]) -> Mistakes {
+    let mut is_held = false;
+    check_each(statements, |command| {
+        is_held = is_held_after(command, is_held);
+        let is_state = matches!(command, Command::Expect(expect) if matches!(expect.what, Expected::State(..)));
+        if !is_held && (is_state || matches!(command.fault(), Some(Fault::Step(..)))) {
+            return Err(format!(
+                "this line needs held servers: put it between `up 3 {HELD} true` and `heal`"
+            ));
+        }
+        Ok(())
+    })
+}
+
+/// Returns whether the servers are held after a command.
+fn is_held_after(command: &Command, was_held: bool) -> bool {
+    match command {
+        Command::Up { flags, .. } => holds(flags),
+        _ => was_held && command.fault() != Some(&Fault::Heal),
+    }
+}
+
 /// Returns a mistake for each command that names a server which does not exist at that time, or adds one whose name was
 /// used before.
 pub fn servers(statements: &[Statement]) -> Mistakes {
@@ -174,12 +199,15 @@ struct Roster {
     present: BTreeSet<ServerId>,
     /// All servers so far.
     ever: BTreeSet<ServerId>,
+    is_held: bool,
 }
 
 impl Roster {
     /// Updates the roster for the servers that a command adds or removes. Fails if the command names a server that does
     /// not exist, or adds one whose name was used before.
     fn follow(&mut self, command: &Command) -> Result<(), String> {
+        self.is_held = is_held_after(command, self.is_held);
+
         // `propose add` is a fault, which may also stand after `try`. `add` and `propose-add` are matched below.
         if let Some(Fault::Propose(Proposal::Add(server))) = command.fault() {
             return self.add_new(*server);
@@ -191,6 +219,7 @@ impl Roster {
                     self.add(ServerId(number));
                 }
             }
+            Command::Fault(Fault::Start(Some(server))) if self.is_held => self.add(*server),
             // `propose-add` may name a removed server, to show that the leader refuses it.
             Command::Member(Member::ProposeAdd { server, .. }) if self.has_left(*server) => {}
             Command::Member(Member::Add(server) | Member::ProposeAdd { server, .. }) => {

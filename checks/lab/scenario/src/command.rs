@@ -22,6 +22,9 @@ pub const ATTEMPT_TIMEOUT: Duration = Duration::from_millis(700);
 /// Default time that a client keeps trying one request.
 pub const REQUEST_TIMEOUT: Duration = Duration::from_secs(3);
 
+/// Time that a client waits for the response of a held server, which may take many steps.
+pub const HELD_TIMEOUT: Duration = Duration::from_secs(50);
+
 /// Word that stands for the value of a key that does not exist.
 const NOTHING: &str = "nothing";
 
@@ -154,7 +157,8 @@ pub enum Member {
 pub const COMMANDS: &[Form<Command>] = &[
     Form::new(
         "up 3 [SERVER FLAGS…]",
-        "starts a cluster of this many servers; a flag that names a program, a path or an address must go on the command line",
+        "starts a cluster of this many servers; a flag that names a program, a path or an address must go on the command line. \
+         With `--held true`, no timer fires and no message arrives until `heal`, unless a line says so",
         |words| {
             let servers = words.number("a number of servers", 1..=SERVERS_MAX)?;
             Ok(Command::Up {

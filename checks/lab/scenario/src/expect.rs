@@ -82,6 +82,9 @@ pub enum Expected {
     Elections(u64),
     /// Two servers are leaders at the same time, and each hears a majority of the voters that it knows.
     TwoLeaders,
+    /// A held server has this state now, such as `term 2 vote n2 commit 1 log [1@1]`. Each other server still has the last
+    /// one that was expected of it.
+    State(ServerId, String),
 }
 
 /// The outcome of a client's request, as scenarios write it.
@@ -169,7 +172,7 @@ pub const CONDITIONS: &[Form<Expected>] = &[
     ),
     Form::new(
         "NAME done",
-        "the request with this name took effect",
+        "the request with this name took effect, or was a read that was answered",
         |words| outcome(words, ExpectedOutcome::Done),
     ),
     Form::new(
@@ -245,6 +248,18 @@ pub const CONDITIONS: &[Form<Expected>] = &[
             ))
         },
     ),
+    Form::new(
+        "n1 has term STATE",
+        "a held server has this state now, as in `term 2 vote n2 commit 1 log [1@1 2@1:x=1]`, and no other has changed; \
+         this needs no `within`",
+        |words| {
+            let server = words.name()?;
+            Ok(Expected::State(
+                server,
+                format!("term {}", words.take_all().join(" ")),
+            ))
+        },
+    ),
     Form::new("n1 down", "the process has ended", |words| {
         words.name().map(Expected::Down)
     }),
@@ -276,6 +291,10 @@ impl Expect {
             words.rest.remove(position);
         }
         let what = (form.parse)(words)?;
+        if matches!(what, Expected::State(..)) {
+            let within = Duration::ZERO;
+            return Ok(Expect { what, within });
+        }
 
         words.keyword(&[what.preposition()])?;
         let within = words.time()?;
@@ -331,6 +350,7 @@ impl Expected {
         match *self {
             Expected::Leader(server) | Expected::Value { at: server, .. } => server,
             Expected::Down(server)
+            | Expected::State(server, _)
             | Expected::StaysLeader(server)
             | Expected::KeepsUp(server, _)
             | Expected::Silent(server)
@@ -357,6 +377,9 @@ fn outcome(words: &mut Words<'_>, outcome: ExpectedOutcome) -> Parsed<Expected> 
 
 impl fmt::Display for Expect {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if matches!(self.what, Expected::State(..)) {
+            return write!(f, "expect {}", self.what);
+        }
         write!(
             f,
             "expect {} {} {}",
@@ -389,6 +412,7 @@ impl fmt::Display for Expected {
             Expected::FewSnapshots(server, count) => {
                 write!(f, "{server} takes at most {count} snapshots")
             }
+            Expected::State(server, state) => write!(f, "{server} has {state}"),
             Expected::Down(server) => write!(f, "{server} down"),
             Expected::Outcome { name, outcome } => match outcome {
                 ExpectedOutcome::Done => write!(f, "{name} done"),

@@ -13,12 +13,13 @@ use std::time::Duration;
 
 use raftlab_api::chaos::Damage;
 use raftlab_api::chaos::{DiskFault, LinkFault, millis};
+use raftlab_api::hold::Step;
 use raftlab_common::duration;
 use raftlab_core::ServerId;
 use serde::{Deserialize, Serialize};
 
 use crate::words::{Form, Parsed, Time, Word, Words, list, option};
-use crate::{Mistake, Spelling};
+use crate::{Mistake, Spelling, step};
 
 /// A server, by name or by role.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -146,7 +147,9 @@ pub enum Fault {
     Timeout(Target),
     /// Requests a membership change once, and does not wait for it.
     Propose(Proposal),
-    /// Removes all faults from links, disks and clocks.
+    /// Lets a held server take a step.
+    Step(ServerId, Step),
+    /// Removes all faults from links, disks and clocks, and lets held servers run freely.
     Heal,
 }
 
@@ -229,7 +232,7 @@ pub const FAULTS: &[Form<Fault>] = &[
     ),
     Form::new(
         "start n1|all",
-        "starts a stopped server, or all of them",
+        "starts a stopped server, or all of them; in a held cluster also a new one, which is no member yet",
         |words| {
             if words.take("all") {
                 return Ok(Fault::Start(None));
@@ -368,17 +371,32 @@ pub const FAULTS: &[Form<Fault>] = &[
         },
     ),
     Form::new(
-        "propose add|promote|demote|remove|force-remove|move-leader n4",
-        "requests a change once, without waiting for the result; `force-remove` may leave no working majority",
+        "propose add|promote|demote|remove|force-remove|move-leader n4 [to n1]",
+        "requests a change once, without waiting for the result; `force-remove` may leave no working majority. \
+         `to` gives it to the driver of a held server, which also takes `voters n1,n2` and `promote n4 through INDEX`",
         |words| {
+            if words.rest.iter().any(|word| word.text == "to") {
+                let (server, step) = step::request(words)?;
+                return Ok(Fault::Step(server, step));
+            }
             let kind = words.choice("change to propose", &PROPOSALS)?;
             Ok(Fault::Propose(kind(words.name()?)))
         },
     ),
     Form::new(
-        "deliver n1 n2 [PLACE]",
-        "delivers the oldest message from n1 to n2 now, or the PLACE-th oldest; on real processes, the link needs a delay",
+        "deliver n1 n2 [PLACE|MESSAGE]",
+        "delivers the oldest message from n1 to n2 now, or the PLACE-th oldest; on real processes, the link needs a delay. \
+         A held server gets a MESSAGE such as `@2 VoteReply granted`, as often as it is named",
         |words| {
+            if words
+                .rest
+                .get(2)
+                .is_some_and(|word| word.text.starts_with('@'))
+            {
+                let (from, to) = (words.name()?, words.name()?);
+                let message = words.take_all().join(" ");
+                return Ok(Fault::Step(to, Step::Deliver { from, message }));
+            }
             Ok(Fault::Deliver {
                 from: words.target()?,
                 to: words.target()?,
@@ -398,13 +416,22 @@ pub const FAULTS: &[Form<Fault>] = &[
         },
     ),
     Form::new(
-        "timeout SERVER",
-        "fires a server's election timer now",
-        |words| words.target().map(Fault::Timeout),
+        "timeout SERVER [TIMER]",
+        "fires a server's election timer now, or this timer of a held server: election, heartbeat, retry n2, commit, \
+         contact, quorum or transfer",
+        |words| {
+            if words.rest.len() < 2 {
+                return words.target().map(Fault::Timeout);
+            }
+            Ok(Fault::Step(
+                words.name()?,
+                Step::Timeout(step::timer(words)?),
+            ))
+        },
     ),
     Form::new(
         "heal",
-        "removes all faults from links, disks and clocks",
+        "removes all faults from links, disks and clocks, and lets held servers run freely",
         |_| Ok(Fault::Heal),
     ),
 ];
@@ -481,6 +508,7 @@ impl Fault {
             | Fault::CutPower(None)
             | Fault::EditCluster { .. }
             | Fault::Propose(_)
+            | Fault::Step(..)
             | Fault::Heal => Vec::new(),
         }
     }
@@ -506,9 +534,10 @@ impl Fault {
 
     /// Returns the servers that the fault names.
     pub fn servers(&self) -> Vec<ServerId> {
-        // `start` and `propose` name a server directly, not as a target. `propose add` is left out, because its server
+        // `start`, `propose` and steps name a server directly, not as a target. `propose add` is left out, because its server
         // does not exist yet.
         if let Fault::Start(Some(server))
+        | Fault::Step(server, _)
         | Fault::Propose(
             Proposal::Promote(server)
             | Proposal::Demote(server)
@@ -528,7 +557,7 @@ impl Fault {
     /// Returns what to inject, in order. `all` are the servers of the cluster. Targets that are still roles are
     /// skipped.
     ///
-    /// Starting and stopping is up to the caller: `Stop`, `Start` and `EditCluster` have no injections.
+    /// Starting, stopping and stepping is up to the caller: `Stop`, `Start`, `EditCluster` and `Step` have no injections.
     pub fn injections(&self, all: &[ServerId]) -> Vec<Injection> {
         let at_server =
             |target: &Target, injection: &dyn Fn(ServerId) -> Injection| match target.server() {
@@ -544,7 +573,9 @@ impl Fault {
             };
 
         match self {
-            Fault::Stop(_) | Fault::Start(_) | Fault::EditCluster { .. } => Vec::new(),
+            Fault::Stop(_) | Fault::Start(_) | Fault::EditCluster { .. } | Fault::Step(..) => {
+                Vec::new()
+            }
             Fault::Kill(server) => at_server(server, &Injection::Kill),
             Fault::CutPower(Some(server)) => at_server(server, &Injection::CutPower),
             Fault::CutPower(None) => all.iter().copied().map(Injection::CutPower).collect(),
@@ -807,6 +838,7 @@ impl fmt::Display for Fault {
             Fault::Drop { from, to, place } => write!(f, "drop {from} {to} {place}"),
             Fault::Timeout(server) => write!(f, "timeout {server}"),
             Fault::Propose(proposal) => write!(f, "propose {proposal}"),
+            Fault::Step(server, taken) => step::write(f, *server, taken),
             Fault::Heal => f.write_str("heal"),
         }
     }

@@ -24,6 +24,7 @@ pub mod lesson;
 pub mod library;
 pub mod plan;
 mod spelling;
+mod step;
 pub mod template;
 mod words;
 
@@ -32,13 +33,14 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 pub use self::command::{
-    ATTEMPT_TIMEOUT, Command, KEY_PREFIX, Load, Measure, Member, Operate, REQUEST_TIMEOUT,
-    Violation,
+    ATTEMPT_TIMEOUT, Command, HELD_TIMEOUT, KEY_PREFIX, Load, Measure, Member, Operate,
+    REQUEST_TIMEOUT, Violation,
 };
 pub use self::error::{Mistake, ScenarioError};
 pub use self::expect::{Expect, Expected, ExpectedOutcome};
 pub use self::fault::{DataFault, Fault, Injection, Proposal, Target};
 pub use self::spelling::Spelling;
+pub use self::step::{HELD, holds};
 pub use self::words::Time;
 
 /// Maximum number of voters.
@@ -92,6 +94,7 @@ impl Scenario {
         let (statements, mut mistakes) = parse_lines(text);
         if mistakes.is_empty() {
             mistakes.extend(check::order(&statements));
+            mistakes.extend(check::steps(&statements));
             mistakes.extend(check::servers(&statements));
             mistakes.extend(check::requests(&statements));
         }
@@ -117,6 +120,14 @@ impl Scenario {
             about: about.join("\n"),
             statements,
         })
+    }
+
+    /// Gives each command the number of the line that it has when the scenario is formatted.
+    pub fn renumber(&mut self) {
+        let first = self.about.lines().count() + 2;
+        for (line, statement) in (first..).zip(&mut self.statements) {
+            statement.line = line;
+        }
     }
 
     /// Returns the first line of the description.

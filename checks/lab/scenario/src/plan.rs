@@ -318,6 +318,7 @@ impl Plan {
             | Fault::Deliver { .. }
             | Fault::Drop { .. }
             | Fault::Timeout(_)
+            | Fault::Step(..)
             | Fault::Heal => attempt(fault.clone(), &mut self.initial_servers()),
         }
     }

@@ -17,6 +17,7 @@ use raftlab_core::{
 };
 use raftlab_replica::faults::chaos::{Fault, FaultCounters};
 use raftlab_replica::faults::clock::Clock;
+use raftlab_replica::faults::hold::Hold;
 use raftlab_replica::network::endpoint::{Datagram, Effects};
 use raftlab_replica::network::wire::Codec;
 use raftlab_replica::replica::{Output, PendingWork, ReplicaInput, Reply, Request};
@@ -63,6 +64,8 @@ pub struct Incarnation {
     effects: Effects,
     /// True if a host bug lets the datagrams of members bypass the guard against lost data.
     pub trusts_members: bool,
+    /// The messages that have arrived, if the server is held.
+    pub hold: Option<Hold>,
     inbox: VecDeque<Input>,
     pending_requests: PendingRequests,
     contacts: Contacts,
@@ -195,6 +198,7 @@ impl Incarnation {
             socket: Vec::new(),
             effects: Effects::default(),
             trusts_members: false,
+            hold: None,
             inbox: VecDeque::new(),
             pending_requests: PendingRequests::default(),
             contacts: Contacts::default(),
@@ -375,9 +379,9 @@ impl Incarnation {
             }
         }
 
-        // A server that is blocked by such an inline write fires no timers, so it cannot be blamed for an overdue
-        // reply.
-        let is_awake = self.takes_input();
+        // A server that is held, or blocked by such an inline write, fires no timers, so it cannot be blamed for an
+        // overdue reply.
+        let is_awake = self.takes_input() && self.hold.is_none();
         if is_awake {
             self.fire_timers(now, local);
         }
@@ -567,6 +571,9 @@ impl Incarnation {
             }
             Input::Deferred(from, message) => self.step(local, receive(from, message)),
             Input::Request(client, attempt, ask) => {
+                if let Some(hold) = &mut self.hold {
+                    hold.note_request(&ask);
+                }
                 let replica = &self.host.replica;
                 let operation = operation_name(&ask, replica.raft());
                 self.out.operations.push(operation);
@@ -862,6 +869,7 @@ impl Incarnation {
 
         let endpoint = &self.host.endpoint;
         let timer_at = timer_at.max(endpoint.guard.waits_for_leader(now));
+        let timer_at = timer_at.filter(|_| self.hold.is_none());
         let repairs_at = endpoint.next_due().map(|due| due.max(now));
         [timer_at, applies_at, repairs_at]
             .into_iter()

@@ -15,6 +15,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use raftlab_api::event::{Event, EventKind};
 use raftlab_core::{Config, LogId, ServerId, Span, Time};
+use raftlab_replica::faults::hold::Hold;
 use raftlab_replica::faults::queue::Queue;
 use raftlab_replica::replica::Request;
 use raftlab_replica::storage::wal::snapshot_name;
@@ -51,6 +52,8 @@ pub struct Simulation {
     has_defect: bool,
     /// True if servers give their cluster a founding id, and log their addresses.
     has_founding_ids: bool,
+    /// True if servers are held from their start.
+    is_held: bool,
     now: Time,
     /// A copy of `now` that observers can read.
     real: Arc<AtomicU64>,
@@ -124,6 +127,7 @@ impl Simulation {
             bugs: Arc::new(NoBugs),
             has_defect: false,
             has_founding_ids: false,
+            is_held: false,
             now: Time(0),
             real: Arc::default(),
             queue: Queue::default(),
@@ -341,6 +345,9 @@ impl Simulation {
         let started = server.start(config, &self.spec, self.now, &mut self.rng, observer);
         server.note_start(started.as_ref().err());
         started?;
+        if let Some(running) = &mut server.incarnation {
+            running.hold = self.is_held.then(Hold::default);
+        }
 
         self.forget_peers_if_buggy();
         self.turn(id);

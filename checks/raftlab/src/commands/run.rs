@@ -21,6 +21,7 @@ use crate::live::directory::PAGE;
 use crate::live::processes::Launcher;
 use crate::live::supervise;
 use crate::scenario::library::{self, SCENARIOS};
+use crate::scenario::of_trace;
 
 /// Scenarios that measure latencies. No other scenario runs at the same time.
 const MEASURING: [&str; 2] = ["failover", "reads"];
@@ -29,7 +30,7 @@ const MEASURING: [&str; 2] = ["failover", "reads"];
 #[derive(Clone, Debug, Args)]
 #[command(after_long_help = super::help::lines())]
 pub struct RunArgs {
-    /// A scenario file, the name of a built-in scenario, or `all` to run every built-in one. Leave it out to list them
+    /// A scenario file, a trace of `check`, the name of a built-in scenario, or `all` to run every built-in one. Leave it out to list them
     pub(super) scenario: Option<String>,
     #[command(flatten)]
     variant: Variant,
@@ -50,7 +51,8 @@ pub struct Variant {
     /// Changes to the scenario's cluster.
     #[command(flatten)]
     pub settings: Settings,
-    /// Disable a rule of Raft in the simulated servers, to see what fails without it. `check list rules` lists the rules
+    /// Disable a rule of Raft in the servers, to see what fails without it. `check list rules` lists the rules. With
+    /// `none`, a trace is played on the correct core
     #[arg(long, value_name = "RULE")]
     pub without: Option<String>,
 }
@@ -185,14 +187,31 @@ fn padded(name: &str) -> String {
 }
 
 impl Variant {
-    /// Prepares the run of a built-in scenario, or of a file.
+    /// Prepares the run of a built-in scenario, of a scenario's file, or of a trace.
     pub fn named(&self, name: &str, seed: Option<u64>) -> Result<Start, Failure> {
         let command = format!("raftlab run {}{self}", quoted(name));
+        if name.ends_with(of_trace::EXTENSION) {
+            return self.of_trace(name, command, seed);
+        }
         let start = self.start(library::find(name)?, command, seed)?;
         if library::built_in(name).is_none() && start.why_unsupported().is_none() {
             self.check_flags(name, &start)?;
         }
         Ok(start)
+    }
+
+    /// Prepares the run of the trace in a `file`.
+    fn of_trace(&self, file: &str, command: String, seed: Option<u64>) -> Result<Start, Failure> {
+        if !self.on.has_our_core() || self.settings != Settings::default() {
+            return Err(Failure::usage(
+                "a trace sets its own servers and their flags: give it only --on sim or --on udp, and --without",
+            ));
+        }
+        let setup = Setup {
+            command,
+            ..Setup::new(of_trace::read(file, self.without.as_deref())?)
+        };
+        Ok(Start::new(self.on, setup, seed).saving_scenario())
     }
 
     /// Fails at the first line of a scenario's `file` whose flags the servers would refuse.
@@ -239,9 +258,9 @@ impl Variant {
         seed: Option<u64>,
     ) -> Result<Start, Failure> {
         self.on.check_system()?;
-        if self.without.is_some() && self.on != BackendKind::Sim {
+        if self.without.is_some() && !self.on.has_our_core() {
             return Err(Failure::usage(format!(
-                "only simulated servers can run without a rule: leave out --on {}, or --without",
+                "only raftlab's own servers can run without a rule: leave out --on {}, or --without",
                 self.on
             )));
         }

@@ -66,6 +66,8 @@ pub struct Start {
     /// Settings of the run.
     pub setup: Setup,
     keeps_data: bool,
+    /// True if the scenario was generated, and so is saved in the directory of the run.
+    saves_scenario: bool,
 }
 
 impl BackendKind {
@@ -77,6 +79,11 @@ impl BackendKind {
             BackendKind::Etcd => Some(&Live::<Etcd>(PhantomData)),
             BackendKind::Hashicorp => Some(&Live::<Hashicorp>(PhantomData)),
         }
+    }
+
+    /// Returns whether these servers run raftlab's own core.
+    pub(super) fn has_our_core(self) -> bool {
+        matches!(self, BackendKind::Sim | BackendKind::Udp)
     }
 
     /// Checks that these servers can be run on this operating system.
@@ -129,6 +136,16 @@ impl Start {
             on,
             setup: Setup { seed, ..setup },
             keeps_data: false,
+            saves_scenario: false,
+        }
+    }
+
+    /// Lets the run save its scenario.
+    #[must_use]
+    pub fn saving_scenario(self) -> Start {
+        Start {
+            saves_scenario: true,
+            ..self
         }
     }
 
@@ -178,7 +195,7 @@ impl Start {
     ///
     /// For example: "Figure 2, extended by a no-op in each term, pre-vote". Figure 2 is the paper's summary of Raft.
     fn extensions(&self) -> Result<String, Failure> {
-        if matches!(self.on, BackendKind::Etcd | BackendKind::Hashicorp) {
+        if !self.on.has_our_core() {
             return Ok(format!(
                 "the paper's, with the extensions of {}, which depend on its version",
                 self.on
@@ -237,13 +254,22 @@ impl Start {
         // `--quiet` hides the details, and JSON output moves them to stderr. The result goes to `console` instead.
         let print_detail = printer(common);
         let marks = "» line of the scenario · ✔ as expected · ✗ fault · + other change";
-        let about = wrap_paragraphs(scenario.map_or("", |scenario| &scenario.about), 0);
+        let about = scenario.map_or("", |scenario| &scenario.about);
+        // Below the title of a generated scenario are remarks that belong beside its verdict.
+        let parts = about.split_once('\n').filter(|_| self.saves_scenario);
+        let (about, remarks) = parts.unwrap_or((about, ""));
+        let about = wrap_paragraphs(about, 0);
         let heading = format!(
             "{about}\n\nrun     {}\nraft    {}\nmarks   {marks}",
             dir.display(),
             self.extensions()?
         );
         print_detail(fit(&heading).trim_start());
+        if let Some(scenario) = scenario.filter(|_| self.saves_scenario) {
+            let name = format!("{}.scenario", scenario.name);
+            let saved = written::write(&dir, &name, &scenario.to_string())?;
+            print_detail(&format!("saved   {}", saved.display()));
+        }
 
         let report =
             self.carry_out(&dir, transcript_printer(print_detail), supervise::playing())?;
@@ -271,6 +297,9 @@ impl Start {
             if !check.is_good() {
                 print_detail(&fit(&format!("  {check}")));
             }
+        }
+        for remark in remarks.lines() {
+            console.print(&format!("{}\n", wrap_words(remark, 0)));
         }
         console.print(&format!("report  {}\n", dir.join(PAGE).display()));
         let exit = print_verdict(report.verdict.verdict, &report.verdict.summary(), console);

@@ -33,6 +33,7 @@ use fs_err as fs;
 use parking_lot::{Mutex, MutexGuard};
 use raftlab_api::StatusDocument;
 use raftlab_api::event::{Event, EventKind};
+use raftlab_api::hold::{HeldDocument, Step};
 use raftlab_api::role::Role;
 use raftlab_client::client::ServerHandle;
 use raftlab_common::os::{monotonic_micros, this_program};
@@ -534,6 +535,14 @@ impl<S: System> FaultInjector for Processes<S> {
 
     fn inject(&self, injection: Injection) -> Pending<'_, Result<Option<String>, Failure>> {
         Box::pin(inject::inject(self, injection))
+    }
+
+    fn step<'a>(
+        &'a self,
+        server: ServerId,
+        step: Option<&'a Step>,
+    ) -> Pending<'a, Result<HeldDocument, Failure>> {
+        Box::pin(S::step(self, server, step))
     }
 }
 

@@ -3,7 +3,7 @@
 use std::process::Command as Process;
 
 use raftlab::commands::start::BackendKind;
-use raftlab::scenario::{Scenario, library, syntax};
+use raftlab::scenario::{Scenario, library, of_trace, syntax};
 use serde_json::Value;
 
 use crate::support::{Lab, all_output, fresh_dir, guide_block, run_script};
@@ -44,8 +44,10 @@ fn every_verb_and_condition_is_in_a_scenario_for_real_processes() {
         .iter()
         .map(|(_, text)| *text)
         .chain([EVERY_LINE]);
+    let of_trace = of_trace::read("figure-8.trace", None).expect("a story");
     let steps: Vec<_> = texts
         .map(parse)
+        .chain([of_trace])
         .filter(runs_on_processes)
         .flat_map(|scenario| scenario.statements)
         .collect();

@@ -14,6 +14,7 @@ mod recovery;
 mod support;
 #[cfg(unix)]
 mod suspended;
+mod traces;
 #[cfg(unix)]
 mod truth;
 mod verdicts;

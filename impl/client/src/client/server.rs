@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use raftlab_api::chaos::ChaosRequest;
 use raftlab_api::event::Event;
+use raftlab_api::hold::{HeldDocument, Step};
 use raftlab_api::{ChaosDocument, Code, Consistency, KvRequest, Members, StatusDocument, Value};
 use serde::de::DeserializeOwned;
 use tokio::time::Instant;
@@ -74,6 +75,16 @@ impl ServerHandle {
         token: &str,
     ) -> Result<ChaosDocument, Reason> {
         let http = HttpRequest::post("/v1/chaos", request).with_token(token);
+        self.read(&http).await
+    }
+
+    /// Lets a held server take a step, or only looks at it. `token` is the cluster's token for fault injection.
+    ///
+    /// # Errors
+    ///
+    /// Returns an error if the server is not held, or does not answer.
+    pub async fn step(&mut self, step: Option<&Step>, token: &str) -> Result<HeldDocument, Reason> {
+        let http = HttpRequest::post("/v1/chaos/step", &step).with_token(token);
         self.read(&http).await
     }
 

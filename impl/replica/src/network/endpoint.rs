@@ -204,6 +204,13 @@ impl Endpoint {
             .is_some_and(|contact| !contact.is_unreached)
     }
 
+    /// Returns the incarnation of this server, and the latest one that it knows of each peer.
+    pub fn incarnations(&self) -> BTreeMap<ServerId, u64> {
+        let contacts = self.contacts.iter();
+        let of_peers = contacts.map(|(peer, contact)| (*peer, contact.incarnation));
+        of_peers.chain([(self.own, self.incarnation)]).collect()
+    }
+
     /// Returns the state of the exchange with `peer`, unless that peer is silent.
     fn recent_contact(&self, peer: ServerId, now: Time) -> Option<&Contact> {
         let contact = self.contacts.get(&peer)?;

@@ -10,6 +10,7 @@ use raftlab_api::chaos::ChaosRequest;
 use raftlab_api::{ChaosDocument, Code};
 use raftlab_core::Time;
 use raftlab_replica::telemetry::metrics;
+use tokio::sync::oneshot;
 
 use super::{App, ErrorResponse, error_response, ok, read};
 use crate::process::{ChaosError, Shared};
@@ -82,6 +83,19 @@ pub async fn inject_fault(
     Ok(faults(State(app)).await)
 }
 
+/// Handles `POST /v1/chaos/step`: lets a held server take a step, unless the body is `null`, and describes it.
+pub async fn step(
+    State(app): State<App>,
+    headers: HeaderMap,
+    body: Bytes,
+) -> Result<Response, ErrorResponse> {
+    let (sender, described) = oneshot::channel();
+    let describe = |held| drop(sender.send(held));
+    app.handle
+        .step(read(&body)?, bearer_token(&headers), describe)?;
+    Ok(ok(&described.await.map_err(|_| ChaosError::NotHeld)?))
+}
+
 /// Returns the token in the header `Authorization`, if there is one.
 pub fn bearer_token(headers: &HeaderMap) -> Option<&str> {
     let credentials = headers.get(header::AUTHORIZATION)?.to_str().ok()?;
@@ -102,6 +116,7 @@ fn code_of(error: &ChaosError) -> Code {
         ChaosError::Name(_)
         | ChaosError::NoPeer(_)
         | ChaosError::NoTimer
+        | ChaosError::NotHeld
         | ChaosError::NoMessage(..)
         | ChaosError::Link
         | ChaosError::TooLong

@@ -17,9 +17,11 @@ use std::sync::mpsc::SyncSender;
 use std::thread;
 use std::time::{Duration, Instant};
 
+use raftlab_api::hold::{HeldDocument, Step};
 use raftlab_core::{Batch, Input as CoreInput, Span, Time, Timer};
 use raftlab_replica::faults::chaos::Fault;
 use raftlab_replica::faults::clock::{Clock, TRUE_RATE_PPM};
+use raftlab_replica::faults::hold::Hold;
 use raftlab_replica::replica::{Output, Replica, ReplicaInput, RequestId};
 use raftlab_replica::telemetry::journal::Journal;
 use raftlab_replica::telemetry::status::Status;
@@ -30,7 +32,7 @@ use super::inbox::{Disconnected, Inbox};
 use super::shared::Shared;
 use super::snapshot_threads::SnapshotThreads;
 use super::transport::Port;
-use super::{EndError, Input, Respond};
+use super::{Describe, EndError, Input, Respond};
 
 /// Maximum time to wait for inputs. The published status is updated at least this often, which shows that the thread
 /// is not stuck.
@@ -68,6 +70,10 @@ pub struct Core {
     published_at: Option<Instant>,
     /// Real time at which the server stops even if its hand-over has not ended. `None` until it is asked to stop.
     stops_at: Option<Time>,
+    /// The messages that have arrived, if the server is held.
+    hold: Option<Hold>,
+    /// Those who wait for a description of the held server after this turn, each with the refusal of their step.
+    observers: Vec<(Describe, Option<String>)>,
 }
 
 impl Core {
@@ -78,6 +84,7 @@ impl Core {
         snapshots: SnapshotThreads,
         port: Arc<Port>,
         journal: Option<Journal>,
+        hold: Option<Hold>,
     ) -> Core {
         Core {
             replica,
@@ -91,6 +98,8 @@ impl Core {
             request_id: 0,
             published_at: None,
             stops_at: None,
+            hold,
+            observers: Vec::new(),
         }
     }
 
@@ -134,15 +143,18 @@ impl Core {
                 self.handle(input)?;
             }
 
-            let local = self.now();
-            self.shared
-                .endpoint()
-                .wake_replica(&mut self.replica, local, self.shared.now());
+            if self.hold.is_none() {
+                let local = self.now();
+                self.shared
+                    .endpoint()
+                    .wake_replica(&mut self.replica, local, self.shared.now());
+            }
             self.carry_out()?;
             self.port.send_with(|endpoint, now, effects| {
                 endpoint.finish_turn(&self.replica, now, effects)
             })?;
             self.publish_if_due();
+            self.describe_held();
 
             if let Some(deadline) = self.stops_at
                 && (!self.replica.is_handing_over() || deadline <= self.shared.now())
@@ -222,7 +234,8 @@ impl Core {
     fn wait_time(&self) -> Duration {
         let now = self.shared.now();
         let endpoint = self.shared.endpoint();
-        let are_timers_running = endpoint.guard.waits_for_leader(now).is_none();
+        let are_timers_running =
+            self.hold.is_none() && endpoint.guard.waits_for_leader(now).is_none();
 
         let replica_due = self.replica.next_due().filter(|_| are_timers_running);
         let until = |due: Time| Span(due.0.saturating_sub(now.0));
@@ -252,11 +265,15 @@ impl Core {
 
         match input {
             Input::Written(confirmation) => self.step(ReplicaInput::Core(confirmation?)),
-            Input::Message(from, message) => {
-                self.step(ReplicaInput::Core(CoreInput::Receive { from, message }));
-            }
+            Input::Message(from, message) => match &mut self.hold {
+                Some(hold) => hold.keep(from, message),
+                None => self.step(ReplicaInput::Core(CoreInput::Receive { from, message })),
+            },
             // The reply comes with a later output, so keep the callback under a new id until then.
             Input::Request(request, respond) => {
+                if let Some(hold) = &mut self.hold {
+                    hold.note_request(&request);
+                }
                 self.request_id += 1;
                 let id = RequestId(self.request_id);
                 self.clients.insert(id, respond);
@@ -272,6 +289,11 @@ impl Core {
             Input::ElectionTimeout => {
                 self.step(ReplicaInput::Core(CoreInput::Timeout(Timer::Election)));
             }
+            Input::Step(step, describe) => {
+                let refusal = step.and_then(|step| self.take_held_step(&step).err());
+                self.observers.push((describe, refusal));
+            }
+            Input::Release => self.hold = None,
             Input::Clock { rate_ppm, jump_us } => self.adjust_clock(rate_ppm, jump_us),
             // Before an orderly stop, a leader hands its leadership over to another voter. `run_loop` stops when that
             // has ended, or at this deadline. A repeated request does not extend the deadline.
@@ -289,6 +311,25 @@ impl Core {
 
     fn step(&mut self, input: ReplicaInput) {
         self.replica.step(self.now(), input);
+    }
+
+    /// Takes a step if the server is held. The error says why it is not possible now.
+    fn take_held_step(&mut self, step: &Step) -> Result<(), String> {
+        if let Some(hold) = &self.hold {
+            let input = hold.input(step, self.replica.raft())?;
+            self.step(ReplicaInput::Core(input));
+        }
+        Ok(())
+    }
+
+    /// Describes a held server to those who have asked for that in this turn.
+    fn describe_held(&mut self) {
+        for (describe, refusal) in self.observers.drain(..) {
+            if let Some(hold) = &self.hold {
+                let held = hold.document(&self.replica, &self.shared.endpoint());
+                describe(HeldDocument { refusal, ..held });
+            }
+        }
     }
 
     fn adjust_clock(&mut self, rate_ppm: Option<u64>, jump_us: i64) {

@@ -257,6 +257,9 @@ pub enum ChaosError {
     /// The election timer cannot fire, because the server is the leader.
     #[error("a leader has no election timer: choose a follower")]
     NoTimer,
+    /// A step was asked of a server that is not held.
+    #[error("this server is not held, and so takes its steps by itself")]
+    NotHeld,
     /// No such message from the first server to the second is on its way.
     #[error(
         "no such message is on its way: hold messages back first, with `link {0} {1} delay 300ms`"

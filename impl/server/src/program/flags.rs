@@ -250,6 +250,7 @@ impl Flags {
             chaos: self.chaos,
             record: self.record.clone(),
             allow_other_members: self.unsafe_initial_cluster,
+            is_held: false,
         })
     }
 

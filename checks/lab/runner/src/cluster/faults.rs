@@ -6,8 +6,9 @@
 use std::time::Duration;
 
 use raftlab_api::chaos::LinkFault;
+use raftlab_api::hold::Step;
 use raftlab_common::Failure;
-use raftlab_core::ServerId;
+use raftlab_core::{ServerId, Timer};
 use raftlab_replica::faults::chaos::Fault as Counter;
 use raftlab_scenario::{DataFault, Fault, Proposal, Target};
 
@@ -65,7 +66,19 @@ pub async fn inject(
     }
     require_possible(cluster, &fault)?;
 
+    let is_held = cluster.run.record().is_held();
     match &fault {
+        // A step is what a server would also do by itself, so it is no change to the cluster.
+        Fault::Step(server, step) => return cluster.held().take(*server, step).await,
+        Fault::Timeout(Target::Server(server)) if is_held => {
+            let step = Step::Timeout(Timer::Election);
+            return cluster.held().take(*server, &step).await;
+        }
+        Fault::Start(Some(server)) if is_held && !cluster.is_known(*server) => {
+            cluster.add(*server)?;
+            return start(cluster, *server).await;
+        }
+
         // The cluster starts and stops servers itself, and records that, so there is nothing to inject.
         Fault::Stop(Target::Server(server)) => {
             return cluster.stop(*server, StopMode::HandOver).await;
@@ -182,6 +195,7 @@ fn require_possible(cluster: &Cluster, fault: &Fault) -> Result<(), Failure> {
         | Fault::Isolate(_)
         | Fault::EditCluster { .. }
         | Fault::Timeout(_)
+        | Fault::Step(..)
         | Fault::Propose(_)
         | Fault::Heal => {}
     }
@@ -349,6 +363,7 @@ impl Evidence {
             | Fault::Deliver { .. }
             | Fault::Drop { .. }
             | Fault::Timeout(_)
+            | Fault::Step(..)
             | Fault::Propose(_)
             | Fault::Heal => Evidence::None,
         }

@@ -215,8 +215,12 @@ impl Outage {
         if reasons.is_empty() && is_planned {
             reasons.push("a planned change of leader".into());
         }
+        // Held servers elect and commit only as their scenario says.
+        let is_held = record.is_held_at(span.from_us);
+        reasons.extend(is_held.then(|| "the servers were held".into()));
+
         let mut why = reasons.join(", while ");
-        if let Some(rest) = account.rest(span) {
+        if let Some(rest) = account.rest(span).filter(|_| !is_held) {
             let unexplained = format!(
                 "{}, and no injected fault accounts for that",
                 seen(timeline, rest)

@@ -17,7 +17,7 @@ use super::analysis::Analysis;
 use super::check::{Check, CheckResult};
 use super::explain::names;
 use super::replayed::Replay;
-use super::{by_hand, checks, expected_failures};
+use super::{by_hand, checks, expected_failures, stepped};
 use crate::record::{Change, Checked, Record};
 
 /// Drift of a clock that a lease tolerates by default, in percent.
@@ -68,6 +68,10 @@ impl RunVerdict {
         let mut deciding = checks.iter().filter(|result| result.verdict == verdict);
         let mut also_failed = Vec::new();
         let headline = match verdict {
+            Verdict::Passed if record.given.is_held => stepped::passed(record),
+            Verdict::Violated if record.given.is_held => {
+                stepped::violated(record, &deciding.collect::<Vec<_>>())
+            }
             Verdict::Passed => passed_headline(record, analysis, replay),
             Verdict::ViolatedAsExpected => {
                 // Name the violated properties, but not the checks that only sum up all properties.
@@ -86,7 +90,9 @@ impl RunVerdict {
         // Only a broken guarantee matters more than a cluster that no longer works.
         let is_violated = matches!(verdict, Verdict::Violated | Verdict::ViolatedAsExpected);
         let headline = match analysis.final_outage(record) {
-            Some(outage) if !is_violated => format!("{}. {headline}", outage.describe(record)),
+            Some(outage) if !is_violated && !record.is_held() => {
+                format!("{}. {headline}", outage.describe(record))
+            }
             _ => match broken_assumptions(record) {
                 faults if verdict == Verdict::Violated && !faults.is_empty() => {
                     format!(
@@ -236,6 +242,9 @@ fn scenario(record: &Record, declared: &[Violation], checks: &[CheckResult]) -> 
     let all = &record.expectations;
     let is_failed = |checked: &&Checked| !checked.holds && checked.differs.is_none();
     if let Some(failed) = all.iter().find(is_failed) {
+        if matches!(failed.expect.what, Expected::State(..)) {
+            return check.result(Verdict::Unexpected, failed.details.join("; "));
+        }
         let mut message = format!(
             "`{}` was not true after {} ms",
             failed.expect, failed.after_ms

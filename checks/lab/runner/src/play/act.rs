@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use raftlab_api::Consistency;
 use raftlab_common::Failure;
 use raftlab_scenario::{Command, Operate};
 
@@ -76,7 +77,15 @@ async fn submit(cluster: &Cluster, operate: &Operate) -> Result<(), Failure> {
         consistency: *consistency,
         to,
     };
-    cluster.backend.submit(name, request)
+
+    // The request is a step of a held server, which must have ended before the next one.
+    let is_step = cluster.run.record().is_held() && *consistency != Consistency::Stale;
+    let Some(server) = to.filter(|_| is_step) else {
+        return cluster.backend.submit(name, request);
+    };
+    let handled = cluster.held().settled(server).await?.requests;
+    cluster.backend.submit(name, request)?;
+    cluster.held().await_request(server, handled).await
 }
 
 /// Waits for the answer to the latest request with this name.

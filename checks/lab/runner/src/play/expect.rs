@@ -186,6 +186,9 @@ pub async fn check(cluster: &Cluster, expect: &Expect) -> Checked {
 /// Polls the servers' status until an expectation is decided or its timeout, counted from `began_us`, has passed.
 /// Returns whether the expectation was met, and if not, whether there is a reason why that proves nothing.
 pub(super) async fn check_since(cluster: &Cluster, expect: &Expect, began_us: u64) -> Checked {
+    if let Expected::State(server, state) = &expect.what {
+        return super::states::check(cluster, expect, *server, state).await;
+    }
     let run = &cluster.run;
     let mut view = cluster.look().await;
     let mut watch = Watch::new(cluster, &view, began_us);
@@ -361,6 +364,8 @@ async fn is_true(cluster: &Cluster, view: &View, what: &Expected, watch: &Watch)
         }
         Expected::LeaderChanges(changes) => watch.leader_changes >= *changes,
         Expected::Elections(elections) => watch.elections >= *elections,
+        // This is decided without waiting.
+        Expected::State(..) => false,
         Expected::TwoLeaders => {
             let Some(since_us) = watch.rivals_since_us else {
                 return false;
@@ -480,7 +485,7 @@ fn unfinished_work(monitor: &dyn Monitor, view: &View) -> Vec<String> {
 /// Returns whether the outcome of a request is the expected one.
 fn is_expected(outcome: &Outcome, expected: &ExpectedOutcome) -> bool {
     match (outcome, expected) {
-        (Outcome::Done | Outcome::Swapped, ExpectedOutcome::Done)
+        (Outcome::Done | Outcome::Swapped | Outcome::Read(_), ExpectedOutcome::Done)
         | (Outcome::Failed, ExpectedOutcome::Failed)
         | (Outcome::Unknown, ExpectedOutcome::Unknown) => true,
         (Outcome::Read(value), ExpectedOutcome::Read(expected)) => value == expected,

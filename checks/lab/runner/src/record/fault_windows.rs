@@ -74,6 +74,7 @@ impl Change {
             | Fault::Deliver { .. }
             | Fault::Drop { .. }
             | Fault::Timeout(_)
+            | Fault::Step(..)
             | Fault::Propose(_)
             | Fault::Heal => None,
         }

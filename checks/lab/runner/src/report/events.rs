@@ -219,6 +219,7 @@ fn label(change: &Change) -> String {
             let time = spelling.in_prose("time", Time(*duration));
             format!("{server} freezes for {time}")
         }
+        Fault::Step(..) => fault.to_string(),
         Fault::Timeout(server) => format!("the election timer of {server} is made to fire now"),
         Fault::Skew { server, percent } => {
             format!("the clock of {server} now runs at {percent} % of the normal speed")

@@ -539,6 +539,7 @@ pub(super) fn lost_by(fault: &Fault) -> Option<ServerId> {
         | Fault::Deliver { .. }
         | Fault::Drop { .. }
         | Fault::Timeout(_)
+        | Fault::Step(..)
         | Fault::Propose(_)
         | Fault::Heal => None,
     }

@@ -56,6 +56,10 @@ impl Incarnation {
         }
 
         for (from, message) in mem::take(&mut self.effects.messages) {
+            if let Some(hold) = &mut self.hold {
+                hold.keep(from, message);
+                continue;
+            }
             let input = |message| Input::Replica(receive(from, message));
             if let Some(delay) = buggify.draw(LATE_DUPLICATE, now, rng) {
                 self.out.deferred.push((delay, input(message.clone())));

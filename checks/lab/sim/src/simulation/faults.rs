@@ -2,6 +2,7 @@
 
 use raftlab_api::chaos::Damage;
 use raftlab_api::chaos::{Direction, DiskFault, LinkFault};
+use raftlab_api::hold::{HeldDocument, Step};
 use raftlab_core::{ServerId, Span, Timer};
 use raftlab_replica::faults::chaos::Fault;
 use raftlab_replica::faults::clock::TRUE_RATE_PPM;
@@ -119,6 +120,31 @@ impl Simulation {
         self.enqueue(id, Input::Replica(ReplicaInput::Core(timeout)))
     }
 
+    /// [Holds](raftlab_replica::faults::hold) all servers that start from now on, until [`heal`](Simulation::heal).
+    pub fn hold(&mut self) {
+        self.is_held = true;
+    }
+
+    /// Lets a server take a step, or only looks at it. Returns `None` unless it is running and held.
+    pub fn step(&mut self, id: ServerId, step: Option<&Step>) -> Option<HeldDocument> {
+        let running = self.servers.get(&id)?.incarnation.as_ref()?;
+        let hold = running.hold.as_ref()?;
+        let mut refusal = None;
+        match step.map(|step| hold.input(step, running.host.replica.raft())) {
+            Some(Ok(input)) => _ = self.enqueue(id, Input::Replica(ReplicaInput::Core(input))),
+            Some(Err(why)) => refusal = Some(why),
+            None => {}
+        }
+
+        let running = self.servers.get(&id)?.incarnation.as_ref()?;
+        let host = &running.host;
+        let held = running
+            .hold
+            .as_ref()?
+            .document(&host.replica, &host.endpoint);
+        Some(HeldDocument { refusal, ..held })
+    }
+
     /// Replaces the faults of the link from one server to another, in this direction.
     pub fn set_link(&mut self, from: ServerId, to: ServerId, fault: LinkFault) {
         if let Some(server) = self.servers.get(&from) {
@@ -175,8 +201,14 @@ impl Simulation {
         }
     }
 
-    /// Removes all faults from the links, disks and clocks of all servers.
+    /// Removes all faults from the links, disks and clocks of all servers, and lets held ones run freely.
     pub fn heal(&mut self) {
+        self.is_held = false;
+        for server in self.servers.values_mut() {
+            if let Some(running) = &mut server.incarnation {
+                running.hold = None;
+            }
+        }
         for id in self.servers.keys().copied().collect::<Vec<_>>() {
             self.heal_server(id);
         }

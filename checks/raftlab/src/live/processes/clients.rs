@@ -17,7 +17,7 @@ use raftlab_judge::history::{Action, Operation, Outcome};
 use raftlab_runner::backend::{Answer, Request};
 use raftlab_runner::record::Fact;
 use raftlab_runner::recording::Tally;
-use raftlab_scenario::{ATTEMPT_TIMEOUT, Load, REQUEST_TIMEOUT};
+use raftlab_scenario::{ATTEMPT_TIMEOUT, HELD_TIMEOUT, Load, REQUEST_TIMEOUT};
 
 /// Seed of a client that is not part of a load.
 pub const DEFAULT_SEED: u64 = 0;
@@ -86,12 +86,18 @@ pub fn client<S: System>(
         ATTEMPT_TIMEOUT
     };
 
-    let options = Options {
+    let mut options = Options {
         attempt_timeout,
         follows_redirects: to.is_none(),
         on_failure: reply_check(processes),
         ..options(in_session, DEFAULT_SEED)
     };
+    // Each attempt at a held server is one of its steps.
+    if processes.run.record().is_held() {
+        options.retries = false;
+        options.timeout = HELD_TIMEOUT;
+        options.attempt_timeout = HELD_TIMEOUT;
+    }
     S::client(&endpoints, options)
 }
 

@@ -172,6 +172,7 @@ fn why_impossible(fault: &Fault) -> Option<&'static str> {
         Fault::Deliver { .. } | Fault::Drop { .. } => {
             Some("its messages are bytes in a TCP connection")
         }
+        Fault::Step(..) => Some("its core cannot be held from outside"),
         Fault::Timeout(_) => Some("its election timer cannot be reached from outside"),
         // To propose a new member, the lab starts that server first, while it is not a member yet.
         Fault::Propose(_) => Some("a server must be a member before its first start"),

@@ -9,6 +9,7 @@ use std::process::ExitStatus;
 
 use raftlab_api::Consistency;
 use raftlab_api::StatusDocument;
+use raftlab_api::hold::{HeldDocument, Step};
 use raftlab_client::client::RequestError;
 use raftlab_client::client::{Options, ServerHandle};
 use raftlab_client::load::Target;
@@ -161,6 +162,19 @@ pub trait System: fmt::Debug + Send + Sync + Sized + 'static {
         injection: Injection,
     ) -> impl Future<Output = Result<(), Failure>> + Send {
         nemesis::inject(processes, injection)
+    }
+
+    /// Lets a held server take a step, or only looks at it.
+    ///
+    /// # Errors
+    ///
+    /// If the server is not running, or not held.
+    fn step(
+        _: &Processes<Self>,
+        _: ServerId,
+        _: Option<&Step>,
+    ) -> impl Future<Output = Result<HeldDocument, Failure>> + Send {
+        async { Err(Failure::data("only raftlab's own servers can be held")) }
     }
 
     /// Injects the faults of a server again after its restart.

@@ -1,5 +1,6 @@
 //! raftlab's own servers. They inject faults themselves, on request.
 
+pub mod altered;
 pub mod links;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -9,6 +10,7 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use raftlab_api::chaos::{ChaosRequest, LinkFault};
+use raftlab_api::hold::{HeldDocument, Step};
 use raftlab_api::peers::{Address, Peers};
 use raftlab_api::{Consistency, MemberRequest};
 use raftlab_client::client::RequestError;
@@ -20,7 +22,6 @@ use raftlab_replica::network::wire::Key;
 use raftlab_replica::storage::wal::segment_number;
 use raftlab_runner::monitoring::EventLine;
 use raftlab_runner::monitoring::metrics;
-use raftlab_server::program::Flags;
 
 use self::links::Links;
 use super::clients::{CHANGE_TIMEOUT, client, reply_check, written};
@@ -31,7 +32,7 @@ use crate::live::directory::{JOURNALS, entries};
 use raftlab_runner::Journals;
 use raftlab_runner::backend::{Answer, FaultInjector, Lifecycle};
 use raftlab_runner::record::Fact;
-use raftlab_scenario::{Command, Fault, Injection, Proposal, Scenario};
+use raftlab_scenario::{Command, Fault, HELD, Injection, Proposal, Scenario, holds};
 
 /// Delay before reconnecting to a server whose event stream ended or could not be opened.
 const RECONNECT_AFTER: Duration = Duration::from_millis(30);
@@ -66,7 +67,7 @@ impl System for Udp {
     const JOBS: usize = 4;
 
     fn new(flags: &[String]) -> Result<Udp, Failure> {
-        Flags::check(flags).map_err(Failure::usage)?;
+        altered::check(flags)?;
         Ok(Udp::default())
     }
 
@@ -124,8 +125,12 @@ impl System for Udp {
 
         // `--chaos` lets the lab ask the server to inject faults. `--until-stdin-closes` ends the server when this
         // process ends, even if it is killed.
+        let mut flags = processes.flags.lock().clone();
+        if holds(&flags) && !processes.run.record().is_held() {
+            flags.extend([HELD.into(), "false".into()]);
+        }
         let mut arguments = vec![
-            "server".to_string(),
+            altered::verb(&flags).to_string(),
             "--chaos".into(),
             "--until-stdin-closes".into(),
         ];
@@ -152,7 +157,7 @@ impl System for Udp {
             flag("record", &processes.dir.join(JOURNALS).display());
         }
 
-        arguments.extend(processes.flags.lock().iter().cloned());
+        arguments.extend(flags);
         Ok(arguments)
     }
 
@@ -169,7 +174,7 @@ impl System for Udp {
 
     fn check_flags(_: &Processes<Udp>, flags: &[String]) -> Result<(), Failure> {
         // Find mistakes before any server stops.
-        Flags::check(flags).map_err(Failure::usage)
+        altered::check(flags)
     }
 
     async fn follow(processes: Processes<Udp>, name: ServerId) {
@@ -275,6 +280,22 @@ impl System for Udp {
                 unreachable!("these faults are the same for all systems")
             }
         }
+    }
+
+    async fn step(
+        processes: &Processes<Udp>,
+        server: ServerId,
+        step: Option<&Step>,
+    ) -> Result<HeldDocument, Failure> {
+        let token = fault_token(processes)?;
+        let mut connection = processes.connect(server)?;
+        connection
+            .step(step, &token)
+            .await
+            .map_err(|reason| Failure {
+                exit: exit::UNREACHABLE,
+                message: with_names(processes, reason.to_string()),
+            })
     }
 
     /// Injects link and clock faults again after a restart. Disk faults survive it in a file beside the log.

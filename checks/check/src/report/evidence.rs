@@ -116,10 +116,11 @@ impl Evidence {
     }
 }
 
-/// Returns whether real servers can take the steps of a `trace`, whose replay is this `execution`.
+/// Returns whether a `trace` has steps, and real servers can take them. `execution` is its replay.
 fn is_playable(trace: &Trace, execution: &Execution) -> bool {
     let setup = trace.setup();
-    setup.is_ok_and(|setup| playable::steps(&setup, execution).is_ok())
+    !execution.steps.is_empty()
+        && setup.is_ok_and(|setup| playable::steps(&setup, execution).is_ok())
 }
 
 /// Returns the last step of an `execution`, and those of its effects that a drawing leaves out.

@@ -25,7 +25,9 @@ sources=$(find "$root/Cargo.lock" "${listed[@]}" -maxdepth 0 -type f -exec cksum
 
 {
     cargo run --quiet --manifest-path "$root/Cargo.toml" --bin raftlab -- page
-    printf '<script type="application/gzip" id="engine">'
+    printf '<footer><details><summary>Licences</summary><pre style="white-space: pre-wrap">'
+    "$root/.ci/notices" $wasm checks/course | sed 's/&/\&amp;/g; s/</\&lt;/g'
+    printf '</pre></details></footer>\n<script type="application/gzip" id="engine">'
     gzip -9n <"$target/$wasm/web/raftlab_course.wasm" | base64 | tr -d '\n'
     printf '</script>\n<!-- checksum of the sources: %s -->\n' "$sources"
 } >"$target/raftlab.partial"

@@ -20,6 +20,8 @@ jobs:
     timeout-minutes: 60
     steps:
       - uses: actions/checkout@v7
+      # The container runs as root, and the checkout belongs to another user.
+      - run: git config --global --add safe.directory '*'
       - run: rustup component add rustfmt clippy
       # Debian's Node.js is too old for the tools that check the page.
       - uses: actions/setup-node@v7
@@ -32,6 +34,8 @@ jobs:
     timeout-minutes: 60
     steps:
       - uses: actions/checkout@v7
+      # The container runs as root, and the checkout belongs to another user.
+      - run: git config --global --add safe.directory '*'
       - run: rustup component add clippy
       - uses: actions/setup-node@v7
         with:

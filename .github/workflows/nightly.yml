@@ -20,6 +20,8 @@ jobs:
     timeout-minutes: 300
     steps:
       - uses: actions/checkout@v7
+      # The container runs as root, and the checkout belongs to another user.
+      - run: git config --global --add safe.directory '*'
       - run: rustup component add clippy rustfmt
       # For cargo-deny.
       - uses: mamba-org/setup-micromamba@v3

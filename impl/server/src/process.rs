@@ -85,6 +85,10 @@ const STOP_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Options of a process.
 #[derive(Debug)]
+#[expect(
+    clippy::struct_excessive_bools,
+    reason = "these are independent settings"
+)]
 pub struct Options {
     /// Token of the cluster.
     pub token: String,

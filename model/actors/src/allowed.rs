@@ -67,7 +67,7 @@ impl Allowed {
     }
 }
 
-/// Only the names are compared, hashed and printed. The record changes no result.
+/// Only the names are compared, hashed and printed. The record is left out, because it grows while a search runs.
 impl PartialEq for Allowed {
     fn eq(&self, other: &Allowed) -> bool {
         self.names == other.names

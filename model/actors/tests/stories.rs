@@ -703,7 +703,8 @@ fn changes_of_host(before: &Server, after: &Server) -> Vec<String> {
 
     let applied = &after.ghosts.applied[before.ghosts.applied.len()..];
     if !applied.is_empty() {
-        lines.push(format!("{id} applies {applied:?}"));
+        let entries: Vec<_> = applied.iter().map(ToString::to_string).collect();
+        lines.push(format!("{id} applies [{}]", entries.join(", ")));
     }
     lines.extend(after.executions_since(before));
 

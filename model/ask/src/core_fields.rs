@@ -123,7 +123,7 @@ impl Found {
             _ if route.hops.len() > HOPS_MAX => {}
             ("Arc" | "Box" | "Rc", [inner]) => self.visit(inner, path, route),
             ("Option", [inner]) => {
-                self.visit(inner, path, &route.then(Hop::Position("Some".into(), 0)))
+                self.visit(inner, path, &route.then(Hop::Position("Some".into(), 0)));
             }
             ("Map" | "BTreeMap", ["ServerId", value]) if !is_in_collection => {
                 self.visit(value, path, &route.then(Hop::EachServer));
@@ -146,7 +146,7 @@ impl Found {
             ("bool", _) => self.add(path, route, Item::Bool),
             ("ServerId", _) => self.add(path, route, Item::Id),
             ("u8" | "u16" | "u32" | "u64" | "usize" | "i32" | "i64", _) => {
-                self.add(path, route, Item::Number)
+                self.add(path, route, Item::Number);
             }
             _ => self.visit_defined(name, path, route),
         }
@@ -172,7 +172,7 @@ impl Found {
                     let types: Vec<_> = fields.iter().map(|(_, of_type)| *of_type).collect();
                     match fields.first() {
                         Some(("", _)) => {
-                            self.visit_tuple(variant, &types, &format!("{path}.{variant}"), route)
+                            self.visit_tuple(variant, &types, &format!("{path}.{variant}"), route);
                         }
                         _ => self.visit_fields(&fields, path, route),
                     }

@@ -36,7 +36,7 @@ const MISTAKES: &[(&str, &str, &str)] = &[
     ("a.log.exists(e, e.term)", "e.term", "must be true or false"),
     ("a.votedFor == b", "a.votedFor == b", "`a.id`"),
     ("a.leader && a.matchIndex[b] > 0", "b", "add `.id`"),
-    ("has(a.term)", "(a.term)", "can lack a field"),
+    ("has(a.term)", "(a.term)", "is always there"),
     ("a.term = 1", "=", "`==`"),
     ("a.leader and b.leader", "a", "`&&`"),
     ("a.leader => a.term > 0", "=", "!p || q"),

@@ -35,7 +35,7 @@ fn every_guard_that_an_obligation_names_is_missed() {
     }
 }
 
-/// This bug was in version 0.2.0. In a cluster, it takes four features at once.
+/// In a cluster, this bug takes four features at once.
 #[test]
 #[ignore = "slow"]
 fn a_server_that_campaigns_after_its_demotion_is_noticed() {

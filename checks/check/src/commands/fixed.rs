@@ -118,13 +118,13 @@ fn row(path: &Path) -> Row<'_> {
                 _ if replayed.guarantee.is_some() => row.outcome = Status::Back,
                 Outcome::Reproduced => row.outcome = Status::Back,
                 Outcome::Impossible(_, possible) => {
-                    (row.outcome, row.possible) = (Status::LostStep, possible)
+                    (row.outcome, row.possible) = (Status::LostStep, possible);
                 }
                 Outcome::NoLongerOccurs | Outcome::Outdated => {}
             }
         }
         Err(failure) => {
-            (row.outcome, row.text, row.exit) = (Status::Unreadable, failure.message, failure.exit)
+            (row.outcome, row.text, row.exit) = (Status::Unreadable, failure.message, failure.exit);
         }
     }
     row

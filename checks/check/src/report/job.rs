@@ -50,6 +50,7 @@ pub(crate) enum Prominence {
 }
 
 /// The part of a [`JobReport`] that depends on the kind of its job.
+#[expect(clippy::large_enum_variant, reason = "a report has few jobs")]
 pub(crate) enum Source<'r> {
     World {
         bounds: &'r Bounds,

@@ -18,6 +18,7 @@ use super::main_properties::maxima;
 use super::note::{Note, missing_features, quoted_names};
 use crate::plan::Job;
 use crate::run::Results;
+use crate::run::outcomes::WorldResult;
 
 const INPUT_AND_OUTPUT: &str = "the real server's I/O: its write-ahead log, sockets and threads";
 
@@ -73,7 +74,7 @@ fn complete(run: &Results) -> Option<Note> {
         .worlds
         .iter()
         .filter(|world| world.verdict() == Verdict::Verified && world.main.is_none());
-    let worlds: Vec<&Bounds> = verified.map(|world| world.bounds()).collect();
+    let worlds: Vec<&Bounds> = verified.map(WorldResult::bounds).collect();
     let largest = worlds.iter().max_by_key(|bounds| {
         let [servers, terms, writes, crashes] = maxima(bounds);
         (servers, writes.min(1), terms.min(2), crashes, writes)

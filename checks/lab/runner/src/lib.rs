@@ -4,7 +4,7 @@
 //! use raftlab_runner::{Report, Setup, Verdict, simulate};
 //! use raftlab_scenario::Scenario;
 //!
-//! let text = "up 3\nput x 1 as write\nexpect write done within 2s\nkill leader\nexpect x = 1 on all within 5s";
+//! let text = "up 3\nput x 1 as write\nexpect write done within 2s\nkill leader\nexpect leader within 5s";
 //! let scenario = Scenario::parse("survives", text)?;
 //! let run = simulate(Setup::new(scenario))?;
 //! let report = Report::new(run.record, &run.journals);

@@ -564,6 +564,7 @@ impl Record {
     }
 
     /// Returns a sorted copy without the samples and operations before a time. Its cost does not grow with their number.
+    #[must_use]
     pub fn since(&self, from_us: u64) -> Record {
         let mut recent = Record::new(self.setup.clone(), self.start_us);
         for entry in &self.log {

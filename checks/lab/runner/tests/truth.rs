@@ -55,7 +55,10 @@ fn repeated_without_cause(seed: u64, first: &Report) -> Option<(bool, String)> {
     let common = again
         .iter()
         .filter_map(|other| other.span.within(outage.span));
-    let has_returned = 2 * common.map(|span| span.us()).sum::<u64>() >= outage.span.us();
+    let has_returned = 2 * common
+        .map(raftlab_runner::monitoring::Span::us)
+        .sum::<u64>()
+        >= outage.span.us();
     let now = again.iter().find(|other| other.span.overlaps(outage.span));
     let now = now.map_or("", |other| &other.why);
     Some((

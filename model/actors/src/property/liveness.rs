@@ -24,7 +24,7 @@
 //! alone.
 //!
 //! Success within a limited time, from *every* state within the bounds, is strong evidence for liveness, but not a
-//! proof. All output therefore calls it "bounded liveness".
+//! proof.
 
 mod claims;
 mod client;

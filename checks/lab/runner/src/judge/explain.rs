@@ -219,7 +219,7 @@ impl<'a> Obstacles<'a> {
                 self.add(Part::Server(server), source, span, true);
             }
             Some(Fault::Pause { .. }) if is_lasting => {
-                self.add(Part::Server(server), source, *span, true)
+                self.add(Part::Server(server), source, *span, true);
             }
             Some(Fault::Disk { fault, .. }) => {
                 let delay_us = micros(millis(fault.sync_delay_ms + fault.sync_jitter_ms));
@@ -426,7 +426,7 @@ fn name(account: &mut Account, effect: Effect, obstacles: &[&Obstacle]) {
                 faults: vec![index],
             }),
             (Source::Seen(seen), Part::Server(server)) => {
-                _ = account.troubles.insert(server.clone(), seen)
+                _ = account.troubles.insert(server.clone(), seen);
             }
             (Source::Seen(_), _) => {}
         }

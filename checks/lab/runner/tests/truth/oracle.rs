@@ -112,56 +112,12 @@ pub fn scenario(seed: u64, episodes: usize) -> String {
     lines.join("\n")
 }
 
-/// Returns each statement of a report that its own record contradicts.
-pub fn falsehoods(report: &Report) -> Vec<String> {
+/// Returns each statement about a change of leader that the record contradicts.
+fn false_failovers(report: &Report) -> Vec<String> {
     let Report {
         record, analysis, ..
     } = report;
-    let quorums = analysis.quorums(record);
-    let is_green = |at_us: u64| {
-        let quorum = quorums
-            .iter()
-            .rfind(|quorum| quorum.from <= record.since_start(at_us));
-        quorum.is_some_and(|quorum| quorum.leader.is_some() || quorum.tolerates.is_some())
-    };
-    let writes: Vec<_> = record
-        .history
-        .iter()
-        .filter(|operation| operation.action != Action::Get)
-        .collect();
-    let confirmed: Vec<_> = writes.iter().filter(|write| write.is_done()).collect();
     let mut found = Vec::new();
-
-    for outage in &analysis.outages {
-        let (from, until) = (outage.span.from_us, outage.span.until_us);
-        let mut note = |what: String| {
-            found.push(format!(
-                "{what}: at {} s, {}",
-                record.seconds(from),
-                outage.describe(record)
-            ))
-        };
-        if confirmed
-            .iter()
-            .any(|write| from < write.start_us && write.end_us < Some(until))
-        {
-            note("a write is sent and confirmed".into());
-        }
-        if (from..until).step_by(10_000).any(is_green) {
-            note("the quorum is green".into());
-        }
-        for index in outage.cause.iter().flat_map(|cause| &cause.faults) {
-            wrong_blame(record, *index, (from, until))
-                .into_iter()
-                .for_each(&mut note);
-        }
-        let is_planned =
-            |failover: &Failover| failover.is_planned && failover.next.span.from_us >= from;
-        if outage.why.contains("planned") && !analysis.failovers.iter().any(is_planned) {
-            note("nothing is planned".into());
-        }
-    }
-
     for failover in &analysis.failovers {
         let next = &failover.next;
         let mut note = |what: String| found.push(format!("{what}: {failover:?}"));
@@ -189,6 +145,60 @@ pub fn falsehoods(report: &Report) -> Vec<String> {
             note("nothing is planned".into());
         }
     }
+    found
+}
+
+/// Returns each statement of a report that its own record contradicts.
+pub fn falsehoods(report: &Report) -> Vec<String> {
+    let Report {
+        record, analysis, ..
+    } = report;
+    let quorums = analysis.quorums(record);
+    let is_green = |at_us: u64| {
+        let quorum = quorums
+            .iter()
+            .rfind(|quorum| quorum.from <= record.since_start(at_us));
+        quorum.is_some_and(|quorum| quorum.leader.is_some() || quorum.tolerates.is_some())
+    };
+    let writes: Vec<_> = record
+        .history
+        .iter()
+        .filter(|operation| operation.action != Action::Get)
+        .collect();
+    let confirmed: Vec<_> = writes.iter().filter(|write| write.is_done()).collect();
+    let mut found = Vec::new();
+
+    for outage in &analysis.outages {
+        let (from, until) = (outage.span.from_us, outage.span.until_us);
+        let mut note = |what: String| {
+            found.push(format!(
+                "{what}: at {} s, {}",
+                record.seconds(from),
+                outage.describe(record)
+            ));
+        };
+        if confirmed
+            .iter()
+            .any(|write| from < write.start_us && write.end_us < Some(until))
+        {
+            note("a write is sent and confirmed".into());
+        }
+        if (from..until).step_by(10_000).any(is_green) {
+            note("the quorum is green".into());
+        }
+        for index in outage.cause.iter().flat_map(|cause| &cause.faults) {
+            wrong_blame(record, *index, (from, until))
+                .into_iter()
+                .for_each(&mut note);
+        }
+        let is_planned =
+            |failover: &Failover| failover.is_planned && failover.next.span.from_us >= from;
+        if outage.why.contains("planned") && !analysis.failovers.iter().any(is_planned) {
+            note("nothing is planned".into());
+        }
+    }
+
+    found.extend(false_failovers(report));
 
     // Between two confirmations, or after the last one.
     let mut moments: Vec<_> = confirmed.iter().filter_map(|write| write.end_us).collect();

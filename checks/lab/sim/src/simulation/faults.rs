@@ -138,11 +138,14 @@ impl Simulation {
 
         let running = self.servers.get(&id)?.incarnation.as_ref()?;
         let host = &running.host;
-        let held = running
+        let document = running
             .hold
             .as_ref()?
             .document(&host.replica, &host.endpoint);
-        Some(HeldDocument { refusal, ..held })
+        Some(HeldDocument {
+            refusal,
+            ..document
+        })
     }
 
     /// Replaces the faults of the link from one server to another, in this direction.

@@ -1,4 +1,4 @@
-//! Progress, stated once.
+//! The general claims of progress. `table.rs` has further ones, about delays and wasted work.
 //!
 //! From any reachable state, let faults last that spare one group of servers. The servers of that group work, and are
 //! linked in both directions. They are a majority of the last committed configuration, and of each later one in any log.

@@ -24,10 +24,14 @@ read -a listed < <(cut -d: -f2- "$target/$wasm/web/raftlab_course.d")
 sources=$(find "$root/Cargo.lock" "${listed[@]}" -maxdepth 0 -type f -exec cksum {} + | cut -d" " -f1 | LC_ALL=C sort | cksum)
 
 {
-    cargo run --quiet --manifest-path "$root/Cargo.toml" --bin raftlab -- page
-    printf '<footer><details><summary>Licences</summary><pre style="white-space: pre-wrap">'
+    printf '<details><summary>Licences</summary><pre style="white-space: pre-wrap; overflow-wrap: anywhere">'
     "$root/.ci/notices" $wasm checks/course | sed 's/&/\&amp;/g; s/</\&lt;/g'
-    printf '</pre></details></footer>\n<script type="application/gzip" id="engine">'
+    printf '</pre></details></footer>\n'
+} >"$target/licences.html"
+
+{
+    cargo run --quiet --manifest-path "$root/Cargo.toml" --bin raftlab -- page | sed -e '/<\/footer>$/{' -e 's///' -e "r $target/licences.html" -e '}'
+    printf '<script type="application/gzip" id="engine">'
     gzip -9n <"$target/$wasm/web/raftlab_course.wasm" | base64 | tr -d '\n'
     printf '</script>\n<!-- checksum of the sources: %s -->\n' "$sources"
 } >"$target/raftlab.partial"

@@ -17,8 +17,7 @@ use super::changed_core;
 use super::main_properties::maxima;
 use super::note::{Note, missing_features, quoted_names};
 use crate::plan::Job;
-use crate::run::Results;
-use crate::run::outcomes::WorldResult;
+use crate::run::{Results, WorldResult};
 
 const INPUT_AND_OUTPUT: &str = "the real server's I/O: its write-ahead log, sockets and threads";
 

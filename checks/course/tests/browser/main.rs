@@ -211,7 +211,7 @@ fn seven_servers_fit_on_one_screen(_: &Lab, page: &Page) {
     page.click("Split the network");
     page.until("!document.querySelector('[data-do=heal]').disabled");
     page.see("2 of 7, no quorum");
-    page.see("7 voters · quorum 4 · tolerates 1 further failure");
+    page.see("7 voters, 2 out of touch · quorum 4 · tolerates 1 further failure");
     page.check_screens();
 }
 

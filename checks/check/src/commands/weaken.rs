@@ -5,7 +5,7 @@ use std::path::Path;
 
 use raftlab_common::{Failure, Verdict};
 use raftlab_terminal::WriteOut;
-use raftlab_terminal::console::rerun;
+use raftlab_terminal::console::{labeled_command, rerun};
 use raftlab_terminal::rundir::RunDir;
 use raftlab_terminal::written::{self, REPORT};
 use raftlab_traces::gallery;
@@ -15,6 +15,8 @@ use serde_json::json;
 use super::context::{Context, write};
 use crate::plan::Plan;
 use crate::render::text;
+use crate::report::evidence::is_playable;
+use crate::report::note::Note;
 use crate::report::trial::TrialReport;
 use crate::run::TrialResult;
 
@@ -94,6 +96,10 @@ fn report(
         console.print(&text::with_rule(&report, console));
         if let Some(path) = &report.trace {
             console.note(&format!("trace   {}", path.display()));
+            if experiment.trace().is_some_and(|trace| is_playable(&trace)) {
+                let Note { label, text, .. } = Note::play(path);
+                console.note(labeled_command(&label, &text).trim_end());
+            }
         }
     }
     Ok(report)

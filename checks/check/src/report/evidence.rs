@@ -82,7 +82,7 @@ impl Evidence {
             page: trace.stream_to(&execution, Some(&ending)),
             picture: execution.stream_to(&title, Some(&ending)),
             last_step: last_step(&execution),
-            is_playable: is_playable(&trace, &execution),
+            is_playable: is_playable(&trace),
             trace,
             ending,
         }))
@@ -109,18 +109,19 @@ impl Evidence {
             page: picture.clone(),
             picture,
             last_step: last_step(&execution),
-            is_playable: is_playable(&trace, &execution),
+            is_playable: is_playable(&trace),
             trace,
             ending,
         })
     }
 }
 
-/// Returns whether a `trace` has steps, and real servers can take them. `execution` is its replay.
-fn is_playable(trace: &Trace, execution: &Execution) -> bool {
-    let setup = trace.setup();
-    !execution.steps.is_empty()
-        && setup.is_ok_and(|setup| playable::steps(&setup, execution).is_ok())
+/// Returns whether a `trace` has steps, and real servers can take them.
+pub(crate) fn is_playable(trace: &Trace) -> bool {
+    let (Ok(setup), Ok(execution)) = (trace.setup(), trace.execute()) else {
+        return false;
+    };
+    !execution.steps.is_empty() && playable::steps(&setup, &execution).is_ok()
 }
 
 /// Returns the last step of an `execution`, and those of its effects that a drawing leaves out.

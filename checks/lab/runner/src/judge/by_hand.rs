@@ -35,9 +35,9 @@ fn story(record: &Record) -> Option<CheckResult> {
 /// Returns the main point of a run that has passed.
 pub fn headline(record: &Record, analysis: &Analysis) -> String {
     let writes = match record.history.iter().filter_map(confirmed_write).count() as u64 {
+        0 => return "No guarantee was broken, but no write was confirmed, either".into(),
         // Only a working leader shows that no write is lost.
         _ if analysis.final_outage(record).is_some() => return "No guarantee was broken".into(),
-        0 => return "No guarantee was broken, but no write was confirmed, either".into(),
         1 => "the one confirmed write".to_string(),
         2 => "both confirmed writes".to_string(),
         count => format!("all {} confirmed writes", grouped(count)),

@@ -76,20 +76,19 @@ fn every_scenario_meets_its_expectations() {
             .to_string()
     };
 
-    // Each summary must say something specific to its scenario, so no two may be equal apart from numbers. Scenarios
-    // that declare a violation are exempt: their summary is only the name of the property, which two can share.
+    // Each summary says what was observed of the service, and explains an outage by the scenario's faults. That of a
+    // scenario which declares a violation is only the name of the property.
     let (violating, holding): (Vec<_>, Vec<_>) = SCENARIOS
         .iter()
         .partition(|(_, text)| text.contains("\nviolates "));
-    let results = holding
-        .iter()
-        .map(|(name, _)| summary(name).replace(|c: char| c.is_ascii_digit(), ""));
-    let results: BTreeSet<_> = results.collect();
-    assert_eq!(
-        results.len(),
-        holding.len(),
-        "two results differ only in numbers: {results:#?}"
-    );
+    for (name, _) in holding {
+        let summary = summary(name);
+        let is_explained = summary.starts_with("An outage of ") && summary.contains(": `");
+        assert!(
+            is_explained || summary.starts_with("No outage was seen"),
+            "{name}: {summary}"
+        );
+    }
 
     // The overview page links to every run. A declared violation passes, but is not shown as passed.
     let page = dir.join("index.html");

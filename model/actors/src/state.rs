@@ -288,11 +288,6 @@ impl Setup {
             .map(|server| server.raft().log().last().index);
         actor.starting_as(server.clone(), last_indexes.max().unwrap_or(Index(0)))
     }
-
-    /// Returns whether a liveness property is among those to check.
-    pub fn checks_liveness(&self) -> bool {
-        self.judged().any(Property::is_liveness)
-    }
 }
 
 impl RaftModel {

@@ -37,12 +37,6 @@ fn named(names: &[&str]) -> Vec<&'static Variant> {
     VARIANTS.iter().copied().filter(is_named).collect()
 }
 
-/// Returns the bounds of the world in which two features meet, or `None` if they cannot be in one world. `first` must
-/// come before `second` in [`VARIANTS`].
-pub fn bounds_of_pair(first: &Variant, second: &Variant) -> Option<Bounds> {
-    can_meet(first, second).then(|| bounds(&[first, second]))
-}
-
 fn can_meet(first: &Variant, second: &Variant) -> bool {
     !(first.is_read_mode && second.is_read_mode)
 }

@@ -225,7 +225,7 @@ GROUPS = {
 
 def are_harmless():
     """Returns whether the steps of all counterexamples violate no guarantee on the unchanged core."""
-    test = ["cargo", "test", "--quiet", "--workspace", "--test", "all", "--", "--ignored", "saved_steps_are_harmless"]
+    test = ["cargo", "test", "--quiet", "--workspace", "--test", "guided-tests", "--", "--ignored", "saved_steps_are_harmless"]
     result = subprocess.run(test, cwd=ROOT, env={**os.environ, "RAFTLAB_TRACES": str(TRACES)}, capture_output=True, text=True)
     if result.returncode != 0:
         print(result.stdout, result.stderr)

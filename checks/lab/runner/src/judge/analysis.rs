@@ -159,11 +159,24 @@ impl Analysis {
         self.outages.last().filter(|outage| outage.is_final(record))
     }
 
+    /// Returns the outages that have ended, and are worth telling.
+    pub(super) fn past_outages(&self, record: &Record) -> impl Iterator<Item = &Outage> {
+        let outages = self.outages.iter();
+        outages.filter(|outage| outage.is_notable(record) && !outage.is_final(record))
+    }
+
     /// Returns the longest outage that has ended, if it is worth telling.
     pub fn longest_past_outage(&self, record: &Record) -> Option<&Outage> {
-        let outages = self.outages.iter();
-        let past = outages.filter(|outage| outage.is_notable(record) && !outage.is_final(record));
-        past.max_by_key(|outage| outage.span.us())
+        self.past_outages(record)
+            .max_by_key(|outage| outage.span.us())
+    }
+
+    /// Returns the voters of a working cluster at the end of the run, if it has begun with others.
+    pub(super) fn changed_voters(&self, record: &Record) -> Option<&[String]> {
+        let end_us = record.stopping_us().saturating_sub(1);
+        self.timeline.working_leader(end_us)?;
+        let voters = self.timeline.voters(end_us);
+        (voters != self.timeline.voters(record.start_us)).then_some(voters)
     }
 
     /// Returns the voters that a working cluster does without at the end of the run.

@@ -163,24 +163,34 @@ fn passed_headline(record: &Record, analysis: &Analysis, replay: Option<&Replay>
     format!("{headline}. For {unobserved}, the lab itself did not run, and saw nothing")
 }
 
-/// Returns the results of a run in at most two sentences without a full stop: one about its service, and one about its logs.
+/// Returns the results of a run as sentences without a full stop: about its service, its voters and its logs.
 pub fn results(record: &Record, analysis: &Analysis, replay: Option<&Replay>) -> Vec<String> {
-    let service = match (
-        analysis.longest_past_outage(record),
-        analysis.absent_voters(record),
-    ) {
-        // An outage at the end has a sentence of its own, which comes first.
-        _ if analysis.final_outage(record).is_some() => None,
-        (Some(outage), _) => Some(outage.describe(record)),
-        (None, absent) if !absent.is_empty() => {
-            Some(format!("The cluster works without {}", enumerated(absent)))
-        }
-        (None, _) => (!analysis.fault_windows.is_empty()).then(|| "No outage was seen".into()),
+    let mut sentences = Vec::from_iter(about_outages(record, analysis));
+    if let Some(voters) = analysis.changed_voters(record) {
+        sentences.push(format!("The voters are now {}", enumerated(voters)));
+    }
+    let absent = analysis.absent_voters(record);
+    if !absent.is_empty() {
+        sentences.push(format!("The cluster works without {}", enumerated(absent)));
+    }
+    sentences.extend(replay.and_then(about_logs));
+    sentences
+}
+
+/// Describes the longest outage, or says that the faults have led to none.
+fn about_outages(record: &Record, analysis: &Analysis) -> Option<String> {
+    // An outage at the end has a sentence of its own, which comes first.
+    if analysis.final_outage(record).is_some() {
+        return None;
+    }
+    let Some(longest) = analysis.longest_past_outage(record) else {
+        return (!analysis.fault_windows.is_empty()).then(|| "No outage was seen".into());
     };
-    service
-        .into_iter()
-        .chain(replay.and_then(about_logs))
-        .collect()
+    let sentence = longest.describe(record);
+    Some(match analysis.past_outages(record).count() {
+        1 => sentence,
+        count => format!("{sentence}. It was the longest of {count}"),
+    })
 }
 
 /// Describes the first truncation of a log, or else how many servers have applied the same entries.

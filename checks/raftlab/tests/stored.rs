@@ -1,4 +1,4 @@
-//! The files of users: a scenario and runs of the versions 0.7.0 and 0.8.0, as they were written and as editors save
+//! The files of users: a scenario and runs of the versions since 0.7.0, as they were written and as editors save
 //! them. `stored/` is never regenerated.
 
 use std::fs;
@@ -105,6 +105,18 @@ fn a_run_of_version_0_8_0_opens_with_all_that_it_has_recorded() {
             .any(|event| event.process == Some(2))
     );
     assert_eq!(report.replay.unwrap().surviving_writes.unwrap().len(), 2);
+}
+
+/// This run has played a trace, so its servers were held, and lacked a rule.
+#[test]
+fn a_held_run_of_version_0_9_0_and_its_scenario_still_show_two_leaders() {
+    let dir = copy_of("0.9.0");
+    let again = "run run/double-vote.scenario --dir again";
+    for arguments in ["report run", again] {
+        let (exit, text) = lab(&dir, arguments);
+        assert_eq!(exit, 12, "{text}");
+        assert!(text.contains("VIOLATED  Election Safety: broken"), "{text}");
+    }
 }
 
 #[test]

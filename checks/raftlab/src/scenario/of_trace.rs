@@ -24,6 +24,10 @@ pub const EXTENSION: &str = ".trace";
 /// Time for whatever the scenario waits for, also on a busy machine.
 const WITHIN: &str = "within 20s";
 
+/// The remark on a trace that violates progress.
+const ONLY_ITS_STEPS: &str = "Only the trace's steps are played, without the faults and the schedule that follow them. \
+                              So this cluster may make progress.";
+
 /// Returns the scenario for the trace in a `file`, or else for the story or the rule's trace with that name. The servers
 /// run `without` that rule in place of the trace's own, if one is given.
 ///
@@ -58,7 +62,10 @@ pub fn read(file: &str, without: Option<&str>) -> Result<Scenario, Failure> {
     } else {
         format!("The steps of {file}, on another core.")
     };
-    let about = [vec![title], differences].concat();
+    let mut about = [vec![title], differences].concat();
+    if trace.property().map_err(invalid)?.is_liveness() {
+        about.push(ONLY_ITS_STEPS.into());
+    }
     scenario(name, &about, &setup, &steps)
 }
 

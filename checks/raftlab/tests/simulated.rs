@@ -59,6 +59,21 @@ fn passed_runs(page: &Path) -> usize {
 }
 
 #[test]
+fn a_trace_about_progress_says_that_only_its_steps_are_played() {
+    for (trace, is_about_progress) in [
+        ("later-term-wins.trace", true),
+        ("double-vote.trace", false),
+    ] {
+        let text = all_output(&lab(&["run", trace, "--dir", dir(trace).to_str().unwrap()]));
+        assert_eq!(
+            text.contains("may make progress"),
+            is_about_progress,
+            "{text}"
+        );
+    }
+}
+
+#[test]
 #[ignore = "slow"]
 fn every_scenario_meets_its_expectations() {
     // `run all` prints ✔ for each scenario that went as it says, even if it says that a property is violated.
@@ -81,7 +96,7 @@ fn every_scenario_meets_its_expectations() {
     let (violating, holding): (Vec<_>, Vec<_>) = SCENARIOS
         .iter()
         .partition(|(_, text)| text.contains("\nviolates "));
-    for (name, _) in holding {
+    for (name, _) in &holding {
         let summary = summary(name);
         let is_explained = summary.starts_with("An outage of ") && summary.contains(": `");
         assert!(
@@ -89,6 +104,16 @@ fn every_scenario_meets_its_expectations() {
             "{name}: {summary}"
         );
     }
+
+    // Summaries differ in more than numbers. The exceptions show the same as `replication` and `election`: an isolated
+    // follower that does no harm, and a killed leader that is replaced.
+    let mut seen = BTreeSet::new();
+    let names = holding.iter().map(|(name, _)| *name);
+    let mut repeating: Vec<_> = names
+        .filter(|name| !seen.insert(summary(name).replace(|c: char| c.is_ascii_digit(), "")))
+        .collect();
+    repeating.sort_unstable();
+    assert_eq!(repeating, ["rejoin", "survives"]);
 
     // The overview page links to every run. A declared violation passes, but is not shown as passed.
     let page = dir.join("index.html");

@@ -189,7 +189,7 @@ fn about_outages(record: &Record, analysis: &Analysis) -> Option<String> {
     let sentence = longest.describe(record);
     Some(match analysis.past_outages(record).count() {
         1 => sentence,
-        count => format!("{sentence}. It was the longest of {count}"),
+        count => format!("{sentence}. It was the longest of {count} outages"),
     })
 }
 

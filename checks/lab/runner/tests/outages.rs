@@ -184,9 +184,9 @@ fn the_wait_for_a_success_is_measured_between_requests() {
 fn harm_that_is_no_outage_is_named_with_its_fault() {
     let stranded = "up 3; move-leader n1; stop n2; isolate n2; start n2; wait 3s";
     let headline = report(stranded).verdict.headline;
-    assert_eq!(
-        headline.split(". ").next(),
-        Some("The cluster works without n2")
+    assert!(
+        headline.starts_with("No outage was seen. The cluster works without n2."),
+        "{headline}"
     );
 
     let undeclared = built_in("bypassed").replace("violates", "# violates");
@@ -384,5 +384,14 @@ fn only_servers_that_are_seen_to_take_part_count_for_a_quorum() {
             tolerates,
             "{faults}"
         );
+    }
+}
+
+#[test]
+fn a_server_that_returns_just_before_the_end_is_not_called_absent() {
+    for (end, is_absent) in [("", true), ("heal\nexpect all caught up within 5s", false)] {
+        let script = format!("up 3\nmove-leader n1\nisolate n3\nput x 1\nwait 3s\n{end}");
+        let summary = judge(&run(&script)).verdict.headline;
+        assert_eq!(summary.contains("works without n3"), is_absent, "{summary}");
     }
 }

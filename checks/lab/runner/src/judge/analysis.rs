@@ -179,11 +179,11 @@ impl Analysis {
         (voters != self.timeline.voters(record.start_us)).then_some(voters)
     }
 
-    /// Returns the voters that a working cluster does without at the end of the run.
-    pub(super) fn absent_voters(&self, record: &Record) -> Vec<String> {
+    /// Returns the voters that a working cluster was last seen to do without.
+    pub(super) fn absent_voters(&self, record: &Record) -> BTreeMap<String, Inability> {
         let end_us = record.stopping_us().saturating_sub(1);
         let leader = self.timeline.working_leader(end_us);
-        leader.map_or_default(|_| self.timeline.unable(end_us).into_keys().collect())
+        leader.map_or_default(|_| self.timeline.unable(end_us))
     }
 }
 

@@ -11,6 +11,7 @@ use raftlab_common::format::{duration, enumerated, grouped};
 use raftlab_common::{Verdict, exit};
 use raftlab_judge::clients::HistoryReport;
 use raftlab_scenario::{Command, Expected, Fault, Violation};
+use raftlab_viewer::quorum::Inability;
 use raftlab_viewer::stream::Kind;
 
 use super::analysis::Analysis;
@@ -169,9 +170,14 @@ pub fn results(record: &Record, analysis: &Analysis, replay: Option<&Replay>) ->
     if let Some(voters) = analysis.changed_voters(record) {
         sentences.push(format!("The voters are now {}", enumerated(voters)));
     }
-    let absent = analysis.absent_voters(record);
+
+    // A server can return between the last samples and the end of the run. Then only its journal shows that.
+    let caught_up = replay.map_or_default(caught_up);
+    let mut absent = analysis.absent_voters(record);
+    absent.retain(|server, seen| *seen == Inability::Down || !caught_up.contains(&server));
     if !absent.is_empty() {
-        sentences.push(format!("The cluster works without {}", enumerated(absent)));
+        let absent = enumerated(absent.keys());
+        sentences.push(format!("The cluster works without {absent}"));
     }
     sentences.extend(replay.and_then(about_logs));
     sentences
@@ -203,16 +209,25 @@ fn about_logs(replay: &Replay) -> Option<String> {
     {
         return Some(truncation.label.clone());
     }
-    let servers = || replay.figures.servers.values();
-    let longest = servers().max_by_key(|server| server.applied)?;
-    let same = servers()
-        .filter(|server| server.digest == longest.digest)
-        .count();
+    let servers = caught_up(replay);
+    let longest = &replay.figures.servers[*servers.first()?];
+    let same = servers.len();
     let entries = match longest.applied {
         1 => "entry".to_string(),
         applied => format!("{} entries", grouped(applied)),
     };
     (same > 1).then(|| format!("{same} servers apply the same {entries}"))
+}
+
+/// Returns the servers that have applied the longest sequence of entries.
+fn caught_up(replay: &Replay) -> Vec<&String> {
+    let servers = &replay.figures.servers;
+    let longest = servers.values().max_by_key(|figures| figures.applied);
+    let digest = longest.map(|figures| &figures.digest);
+    let same = servers
+        .iter()
+        .filter(|(_, figures)| Some(&figures.digest) == digest);
+    same.map(|(server, _)| server).collect()
 }
 
 /// Adds the check of the scenario to the others, and marks the violations that the scenario has declared as `expected`.

@@ -132,7 +132,7 @@ impl Level {
 }
 
 impl Game {
-    /// Plays the level with this number, from 1. `steps` has one [label](raftlab_actors::label) on each line.
+    /// Plays the level with this number, from 1. `steps` has one [label] on each line.
     ///
     /// # Errors
     ///

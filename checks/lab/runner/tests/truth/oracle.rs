@@ -293,6 +293,13 @@ fn wrong_blame(record: &Record, index: usize, (from, until): (u64, u64)) -> Opti
         ) => next(&|later| later.fault() == Some(&Fault::Heal)),
         _ => next(&|later| later.server == change.server && later.is_start()),
     };
-    (change.at_us > until || ended_us.saturating_add(AFTERMATH) < from)
+    // A log moves only after its server has stopped, which can take a second.
+    let mut earlier = record.changes[..index].iter();
+    let stop = earlier.rfind(|earlier| earlier.server == change.server);
+    let began_us = match (change.fault(), stop) {
+        (Some(Fault::MoveLog { .. }), Some(stop)) => stop.at_us,
+        _ => change.at_us,
+    };
+    (began_us > until || ended_us.saturating_add(AFTERMATH) < from)
         .then(|| format!("`{text}` is not in effect"))
 }

@@ -74,6 +74,19 @@ fn a_trace_about_progress_says_that_only_its_steps_are_played() {
 }
 
 #[test]
+fn an_answer_is_played_although_it_violates_nothing() {
+    let answer = crate::repository().join("checks/check/tests/stored/0.8.0/results/answer.trace");
+    let run = dir("answer");
+    let output = lab(&[
+        "run",
+        answer.to_str().unwrap(),
+        "--dir",
+        run.to_str().unwrap(),
+    ]);
+    assert_eq!(output.status.code(), Some(0), "{}", all_output(&output));
+}
+
+#[test]
 #[ignore = "slow"]
 fn every_scenario_meets_its_expectations() {
     // `run all` prints ✔ for each scenario that went as it says, even if it says that a property is violated.

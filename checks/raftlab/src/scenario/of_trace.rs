@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use raftlab_actors::{Bounds, Event, Setup, Step as ModelStep, Tick, Weakening};
+use raftlab_actors::{Bounds, Event, Property, Setup, Step as ModelStep, Tick, Weakening};
 use raftlab_api::hold::Step;
 use raftlab_common::format::counted;
 use raftlab_common::{Failure, text};
@@ -63,7 +63,7 @@ pub fn read(file: &str, without: Option<&str>) -> Result<Scenario, Failure> {
         format!("The steps of {file}, on another core.")
     };
     let mut about = [vec![title], differences].concat();
-    if trace.property().map_err(invalid)?.is_liveness() {
+    if trace.property().is_ok_and(Property::is_liveness) {
         about.push(ONLY_ITS_STEPS.into());
     }
     scenario(name, &about, &setup, &steps)

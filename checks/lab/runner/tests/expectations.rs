@@ -66,6 +66,27 @@ fn a_leader_change_needs_another_leader_after_the_wait_began() {
 }
 
 #[test]
+fn the_successor_of_a_killed_leader_counts() {
+    assert!(holds("", "kill n1\nexpect 1 leader change within 8s"));
+    assert!(holds("", "kill n1\nexpect 1 elections within 8s"));
+    assert!(!holds("", "kill n1\nexpect 2 elections within 8s"));
+}
+
+#[test]
+fn a_leader_counts_even_if_it_is_deposed_before_the_next_look() {
+    // n2 wins at once. The higher term of n3 reaches it after 12 ms, and n3 lacks its entry, so nobody leads then.
+    let brief =
+        "link n2 n3 delay 12ms\nlink n1 n3 delay 12ms\ntimeout n3\ntimeout n3\ntimeout n2\n";
+    let flags = "--pre-vote false --check-quorum false --link-latency 1ms --sync-latency 1ms";
+    let is_true = |what| holds(flags, &format!("{brief}expect {what} within 500ms"));
+
+    assert!(is_true("1 elections"));
+    assert!(is_true("1 leader change"));
+    assert!(!is_true("2 elections"));
+    assert!(!is_true("leader n2"));
+}
+
+#[test]
 fn a_leader_that_is_elected_again_is_neither_a_change_nor_the_same() {
     // n2 deposes n1, but lacks an entry, so only n1 can win.
     let again = "kill n3\nisolate n2\nput x 2 to n1\nwait 200ms\nheal\ntimeout n2\n";

@@ -14,6 +14,7 @@ use super::members::{standing, voters_of};
 use crate::backend::{LogRepair, Monitor};
 use crate::cluster::view::View;
 use crate::cluster::{Cluster, LOOKS_EVERY};
+use crate::monitoring::EventLine;
 use crate::record::{Checked, describe_gap};
 use crate::recording::Recording;
 
@@ -43,7 +44,9 @@ struct Watch {
     progress_us: u64,
     /// Last index of each snapshot that a server was seen with, or 0 for none.
     snapshots: BTreeMap<String, BTreeSet<u64>>,
-    /// Leader with the highest term that was seen.
+    /// Number of events that the servers had reported at the last look.
+    events: usize,
+    /// Leader with the highest term that was seen, even if it was gone before the waiting began.
     latest_leader: Option<Leader>,
     /// Number of later terms in which a leader was seen.
     elections: u64,
@@ -77,6 +80,21 @@ impl Leader {
             term: status.term,
         }
     }
+
+    /// Returns the winner, if an event is a won election.
+    fn elected_in(EventLine { event, .. }: &EventLine) -> Option<Leader> {
+        (event.role() == Some(Role::Leader)).then(|| Leader {
+            server: event.server.clone(),
+            term: event.term,
+        })
+    }
+}
+
+/// Returns the leaders that a look shows: those of these events, and the current one. A leader that loses its office
+/// between two looks appears only in an event, and one whose event was lost appears only in its status.
+fn leaders_in(events: &[EventLine], view: &View) -> impl Iterator<Item = Leader> {
+    let elected = events.iter().filter_map(Leader::elected_in);
+    elected.chain(view.highest().map(Leader::of))
 }
 
 impl Watch {
@@ -85,6 +103,11 @@ impl Watch {
         let sent = view
             .statuses()
             .map(|status| (status.server.clone(), status.sent));
+        let (events, latest_leader) = {
+            let events = &run.record().monitoring.events;
+            let latest = leaders_in(events, view).max_by_key(|leader| leader.term);
+            (events.len(), latest)
+        };
         Watch {
             began_us,
             first_commit: highest_commit(view),
@@ -97,7 +120,8 @@ impl Watch {
             done: run.done(),
             progress_us: began_us,
             snapshots: BTreeMap::new(),
-            latest_leader: None,
+            events,
+            latest_leader,
             elections: 0,
             leader_changes: 0,
             configuration: None,
@@ -108,9 +132,7 @@ impl Watch {
     /// Takes note of a look at the cluster.
     fn see(&mut self, run: &Recording, view: &View) {
         let now_us = run.now();
-        if let Some(leader) = view.highest() {
-            self.see_leader(Leader::of(leader));
-        }
+        self.see_leaders(&run.record().monitoring.events, view);
         if let Some(leader) = view.of_leader() {
             self.see_configuration(leader);
         }
@@ -132,17 +154,21 @@ impl Watch {
         }
     }
 
-    fn see_leader(&mut self, leader: Leader) {
-        if let Some(latest) = &self.latest_leader {
-            if leader.term <= latest.term {
-                return;
+    /// Counts the leaders of later terms. `events` has all events of the run so far.
+    fn see_leaders(&mut self, events: &[EventLine], view: &View) {
+        let new_events = events.get(self.events..).unwrap_or_default();
+        for leader in leaders_in(new_events, view) {
+            let latest = self.latest_leader.as_ref();
+            if latest.is_some_and(|latest| leader.term <= latest.term) {
+                continue;
             }
             self.elections += 1;
-            if leader.server != latest.server {
+            if latest.is_some_and(|latest| leader.server != latest.server) {
                 self.leader_changes += 1;
             }
+            self.latest_leader = Some(leader);
         }
-        self.latest_leader = Some(leader);
+        self.events = events.len();
     }
 
     fn see_configuration(&mut self, leader: &StatusDocument) {

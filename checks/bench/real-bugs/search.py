@@ -179,7 +179,7 @@ def measure_plain(check: Path, seed: int, _budget: int) -> tuple[str, bool]:
         # Without a second search, the first violation is that of a guarantee.
         damage = report["damage"] or {"ending": "guarantee broken"}
         is_shown = report["verdict"] == "VIOLATED" and damage["ending"] in ("guarantee broken", "cluster stuck")
-        second = damage["search"]["seconds"] if damage.get("trace") and "search" in damage else 0
+        second = damage["search"]["seconds"] if damage.get("trace") and damage["search"] else 0
         print(f"  {case.name:30} {report['seconds']:6.1f} s + {second:5.1f} s  {damage['ending']}", flush=True)
         return report["seconds"], report["seconds"] + second if is_shown else None
 

@@ -252,7 +252,9 @@ def main():
             print(f"{group}, seed {seed}", flush=True)
             summary, has_passed = GROUPS[group](check, seed, args.safe_budget)
             rows.append((f"{group}, seed {seed}: {summary}", has_passed))
-    rows.append(("the steps of all counterexamples are harmless on the unchanged core", are_harmless()))
+    # Some groups save no trace.
+    if any(TRACES.iterdir()):
+        rows.append(("the steps of all counterexamples are harmless on the unchanged core", are_harmless()))
 
     for text, has_passed in rows:
         print("✔" if has_passed else "✗", text)

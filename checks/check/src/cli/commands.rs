@@ -386,9 +386,5 @@ pub const TIERS: Choices<Tier> = &[
         Tier::Quick,
         "Small bounds. All suites take about a minute on two cores",
     ),
-    (
-        "deep",
-        Tier::Deep,
-        "Larger bounds. All suites take about 20 minutes and 2 GiB",
-    ),
+    ("deep", Tier::Deep, "Larger bounds, which take far longer"),
 ];

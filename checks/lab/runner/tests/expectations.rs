@@ -87,6 +87,22 @@ fn a_leader_counts_even_if_it_is_deposed_before_the_next_look() {
 }
 
 #[test]
+fn an_election_counts_even_if_all_servers_have_lost_their_terms() {
+    let wiped = "kill n1\nkill n2\nkill n3\nwipe-disk n1\nwipe-disk n2\nwipe-disk n3\n\
+                 start n1\nstart n2\nstart n3\n";
+    // n1 has led before. The server whose clock runs at full speed wins now.
+    let n1_wins = format!("{wiped}skew n2 10%\nskew n3 10%\n");
+    let n2_wins = format!("{wiped}skew n1 10%\nskew n3 10%\n");
+    let is_true = |lines, what| holds("", &format!("{lines}expect {what} within 4s"));
+
+    assert!(is_true(&n1_wins, "1 elections"));
+    assert!(!is_true(&n1_wins, "2 elections"));
+    assert!(!is_true(&n1_wins, "1 leader change"));
+    assert!(is_true(&n2_wins, "1 leader change"));
+    assert!(!is_true(&n2_wins, "2 elections"));
+}
+
+#[test]
 fn a_leader_that_is_elected_again_is_neither_a_change_nor_the_same() {
     // n2 deposes n1, but lacks an entry, so only n1 can win.
     let again = "kill n3\nisolate n2\nput x 2 to n1\nwait 200ms\nheal\ntimeout n2\n";

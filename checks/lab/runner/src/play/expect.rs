@@ -46,9 +46,11 @@ struct Watch {
     snapshots: BTreeMap<String, BTreeSet<u64>>,
     /// Number of events that the servers had reported at the last look.
     events: usize,
-    /// Leader with the highest term that was seen, even if it was gone before the waiting began.
+    /// Winner of the latest election, even if it was gone before the waiting began.
     latest_leader: Option<Leader>,
-    /// Number of later terms in which a leader was seen.
+    /// Leaders that must not count again: those of the first look, and those that were counted since.
+    known_leaders: BTreeSet<Leader>,
+    /// Number of elections that were won during the waiting.
     elections: u64,
     /// Number of times that another server became the latest leader.
     leader_changes: u64,
@@ -59,7 +61,7 @@ struct Watch {
 }
 
 /// A leader and its term.
-#[derive(PartialEq, Eq)]
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 struct Leader {
     server: String,
     term: u64,
@@ -90,13 +92,6 @@ impl Leader {
     }
 }
 
-/// Returns the leaders that a look shows: those of these events, and the current one. A leader that loses its office
-/// between two looks appears only in an event, and one whose event was lost appears only in its status.
-fn leaders_in(events: &[EventLine], view: &View) -> impl Iterator<Item = Leader> {
-    let elected = events.iter().filter_map(Leader::elected_in);
-    elected.chain(view.highest().map(Leader::of))
-}
-
 impl Watch {
     fn new(cluster: &Cluster, view: &View, began_us: u64) -> Watch {
         let run = &cluster.run;
@@ -105,9 +100,13 @@ impl Watch {
             .map(|status| (status.server.clone(), status.sent));
         let (events, latest_leader) = {
             let events = &run.record().monitoring.events;
-            let latest = leaders_in(events, view).max_by_key(|leader| leader.term);
-            (events.len(), latest)
+            let last_elected = events.iter().rev().find_map(Leader::elected_in);
+            let candidates = last_elected
+                .into_iter()
+                .chain(view.highest().map(Leader::of));
+            (events.len(), candidates.max_by_key(|leader| leader.term))
         };
+        let leaders = view.statuses().filter(|status| status.role == Role::Leader);
         Watch {
             began_us,
             first_commit: highest_commit(view),
@@ -122,6 +121,7 @@ impl Watch {
             snapshots: BTreeMap::new(),
             events,
             latest_leader,
+            known_leaders: leaders.map(Leader::of).collect(),
             elections: 0,
             leader_changes: 0,
             configuration: None,
@@ -154,21 +154,43 @@ impl Watch {
         }
     }
 
-    /// Counts the leaders of later terms. `events` has all events of the run so far.
+    /// Counts the new leaders. `events` has all events of the run so far. A leader that loses its office between two
+    /// looks appears only in an event, and one whose event was lost appears only in its status.
     fn see_leaders(&mut self, events: &[EventLine], view: &View) {
-        let new_events = events.get(self.events..).unwrap_or_default();
-        for leader in leaders_in(new_events, view) {
-            let latest = self.latest_leader.as_ref();
-            if latest.is_some_and(|latest| leader.term <= latest.term) {
-                continue;
+        for line in events.get(self.events..).unwrap_or_default() {
+            // The term cannot tell whether an election is new, because servers that lose their data reuse terms.
+            if let Some(leader) = Leader::elected_in(line)
+                && (line.at_us >= self.began_us || self.has_higher_term(&leader))
+            {
+                self.count(leader);
             }
-            self.elections += 1;
-            if latest.is_some_and(|latest| leader.server != latest.server) {
-                self.leader_changes += 1;
-            }
-            self.latest_leader = Some(leader);
         }
         self.events = events.len();
+
+        if let Some(leader) = view.highest().map(Leader::of)
+            && self.has_higher_term(&leader)
+        {
+            self.count(leader);
+        }
+    }
+
+    /// Returns whether the term of a leader is above that of the latest one.
+    fn has_higher_term(&self, leader: &Leader) -> bool {
+        let latest = self.latest_leader.as_ref();
+        latest.is_none_or(|latest| leader.term > latest.term)
+    }
+
+    /// Counts the election of a leader, unless it is known already.
+    fn count(&mut self, leader: Leader) {
+        if !self.known_leaders.insert(leader.clone()) {
+            return;
+        }
+        self.elections += 1;
+        let latest = self.latest_leader.as_ref();
+        if latest.is_some_and(|latest| leader.server != latest.server) {
+            self.leader_changes += 1;
+        }
+        self.latest_leader = Some(leader);
     }
 
     fn see_configuration(&mut self, leader: &StatusDocument) {

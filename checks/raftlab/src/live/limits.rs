@@ -70,8 +70,8 @@ fn reached(run: &Recording, dir: &Path, replay_bytes: u64) -> Option<String> {
         return None;
     };
     Some(format!(
-        "The load and the run were ended early, to stay below {GIB_MAX} GiB of {resource}. For a longer run, give the \
-         load a lower `rate`."
+        "The load and the run were ended early, to stay below {GIB_MAX} GiB of {resource}. Run for a shorter time, \
+         or give the load of a scenario a lower `rate`."
     ))
 }
 
